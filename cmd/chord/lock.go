@@ -35,12 +35,13 @@ const (
 
 const lockLong = `Wait for the lock NAME, run COMMAND, and release the lock. It is the lock of the Go package: it uses
 the keys NAME and NAME:lease in database 0, always with a quorum. Waiters are not served in order.
+Deleting these keys lets a waiter start before the holder notices.
 
 chord renews the lock's lease while COMMAND runs. If it cannot, it kills COMMAND and its children
 before the lease can expire. They are also killed if chord itself is killed or, except on Windows,
-paused for too long. Processes that COMMAND leaves behind are killed after two seconds. On Unix,
-chord cannot kill a process of another user, or one that has left both its parent and its process
-group, as a daemon does.
+paused for too long. On Unix, the process lock-guard does that, so do not kill it. Processes that
+COMMAND leaves behind are killed after two seconds. On Unix, chord cannot kill a process of another
+user, or one that has left both its parent and its process group, as a daemon does.
 
 If the whole machine is paused, COMMAND can outlive its lease. To protect another system, send it
 the fencing token in CHORD_LOCK_FENCE. The token is the version of the key NAME, and is newer than
@@ -51,7 +52,8 @@ COMMAND receives the signals HUP, INT, QUIT, TERM, USR1 and USR2. Ctrl-Z is igno
 The exit code is that of COMMAND, or 128+N if signal N has ended it. Otherwise it is 4 if the lock
 is still held after --wait, 1 if the lock was lost, 126 if COMMAND cannot be run, 127 if COMMAND was
 not found, or another of the codes in "chord --help". On Unix, chord ends with SIGINT in place of the
-code 130, so that Ctrl-C also stops the calling script.`
+code 130, so that Ctrl-C also stops the calling script. If COMMAND has used the terminal, its code 130
+always counts as Ctrl-C.`
 
 func newLock(a *app) *cobra.Command {
 	var lease, wait time.Duration
@@ -186,8 +188,13 @@ func (a *app) lockRisk(ctx context.Context, c client, hello rpc.Hello) string {
 	defer cancel()
 	// A failure only costs the warning, and must not keep the command from running.
 	report, _ := c.Observe(ctx, hello.Addr, &chordv1.ObserveRequest{After: math.MaxUint64, SamplesAfterMs: math.MaxInt64, Inventory: &chordv1.InventoryRequest{}})
-	if report.GetInventory().GetForgetDeadMs() > 0 {
+	switch settings := report.GetSettings(); {
+	case report.GetInventory().GetForgetDeadMs() > 0:
 		return "it uses --forget-dead"
+	case report.GetStatus().GetStore() == "memory":
+		return "it uses --store memory"
+	case settings["sync"] != "" && settings["sync"] != "always": // older servers do not report it
+		return "it uses --sync " + settings["sync"]
 	}
 	return ""
 }

@@ -97,6 +97,12 @@ func TestDeniedScanAdvisesNoRetry(t *testing.T) {
 	}
 }
 
+func TestExportRefusesAnEmptyPrefix(t *testing.T) {
+	w := newWorld()
+	w.must(t, "put", "k", "v")
+	wantContains(t, w.exits(t, cli.ExitUsage, "", "export", "--prefix", ""), "the value is empty")
+}
+
 func TestResumeNeedsTheSamePrefix(t *testing.T) {
 	w, path := newWorld(), filepath.Join(t.TempDir(), "out.jsonl")
 	w.must(t, "mput", "a1=v", "a2=v", "b=v")

@@ -179,8 +179,13 @@ func TestLockAdvice(t *testing.T) {
 func TestLockRisks(t *testing.T) { memnet.Bubble(t, testLockRisks) }
 
 func testLockRisks(t *testing.T) {
+	onDisk := func(sync string) func(*host.Config) {
+		return func(c *host.Config) { c.Store, c.Data, c.Sync = host.StorePebble, t.TempDir(), sync }
+	}
 	for want, edit := range map[string]func(*host.Config){
-		"":               func(c *host.Config) { c.Evict = []string{"1=1MiB", "0=1MiB,noeviction"} },
+		"":               onDisk("always"),
+		"--sync never":   onDisk("never"),
+		"--store memory": func(c *host.Config) { c.Evict = []string{"1=1MiB", "0=1MiB,noeviction"} },
 		"evicts":         func(c *host.Config) { c.Evict = []string{"1=1MiB", "0=1MiB"} },
 		"--write-quorum": func(c *host.Config) { c.WriteQuorum = 1 },
 		"--forget-dead":  func(c *host.Config) { c.ForgetDead = time.Minute },
