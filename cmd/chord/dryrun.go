@@ -26,7 +26,7 @@ type dryRunJSON struct {
 }
 
 // dryRun shows how a file is read. It asks no ring, so that one can look before there is one.
-func (a *app) dryRun(ctx context.Context, in *input, name format.Name, strict bool) error {
+func (a *app) dryRun(ctx context.Context, in *input, name format.Name) error {
 	l := defaultLimits()
 	o := l.readOptions(func(text string) { a.Note("%s", text) })
 	o.CheckOnly, in.limits = true, l
@@ -69,7 +69,7 @@ func (a *app) dryRun(ctx context.Context, in *input, name format.Name, strict bo
 	if err == nil && out.Bad > 0 {
 		return cli.Usagef("%s contains malformed entries (%s in total)", in.name, cli.GroupDigits(out.Bad))
 	}
-	if err == nil && strict {
+	if err == nil && in.strict {
 		return cmp.Or(checkNothingLost(out.LeftOut), in.checkNotGrown())
 	}
 	return err

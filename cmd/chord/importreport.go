@@ -53,18 +53,22 @@ func (a *app) reportImport(r importResult, unit string, took time.Duration, chec
 }
 
 // importError is the error of an import that did not do all.
-func importError(r importResult, stopped error) error {
+func importError(r importResult, stopped error, checkpoint string) error {
+	again := "the same command with --resume"
+	if checkpoint == "" {
+		again = "the same command again"
+	}
 	switch {
 	case errors.Is(stopped, errTooManyFailures):
 		return &cli.Failure{
 			Exit: cli.ExitOther, Code: "INCOMPLETE", Retryable: true,
 			Message: fmt.Sprintf("import stopped: %s failed", cli.Plural(r.Failed, "line")),
-			Hint:    `Check the ring with "chord ring", then continue with --resume.`,
+			Hint:    `Check the ring with "chord ring", then run ` + again + ".",
 		}
 	case stopped != nil:
 		return stopped
 	case r.Failed > 0:
-		hint := "Run the same command with --resume to retry them."
+		hint := "Run " + again + " to retry them."
 		if r.Errors["INVALID"] == r.Failed {
 			hint = "Correct the errors above first, because a retry would fail in the same way."
 		}

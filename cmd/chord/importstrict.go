@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -10,6 +11,9 @@ import (
 )
 
 // This file implements "chord import --strict".
+
+// errUnterminated applies only to TSV. A cut line of JSON is malformed, and spreadsheets often omit the last newline.
+var errUnterminated = errors.New("the last line has no newline at its end, so its value may be truncated")
 
 // checkNothingLost fails if a pass over the whole input has found live data that an import leaves out.
 func checkNothingLost(leftOut map[string]int64) error {

@@ -26,6 +26,7 @@ type input struct {
 
 	ctx        context.Context // ends reading; may be nil
 	relocation relocation
+	strict     bool                     // refuse input that may be incomplete
 	admit      func(format.Entry) error // fails if the ring must not receive an entry; may be nil
 	limits     limits                   // beyond which a snapshot's keys are left out
 	survey     *format.Survey           // of a snapshot, once it is verified
@@ -119,14 +120,22 @@ func (e inputEntries) Each(emit func(format.Entry) error) error {
 		}
 		return stopped
 	})
-	if stopped != nil || err == nil {
+	switch {
+	case stopped != nil:
 		return stopped
+	case err != nil:
+		return e.in.explain(err)
+	case e.in.strict && e.in.done.Load() == 0:
+		return strictFailure(e.in.name+" is empty", "Check the program that has written it. If there is nothing to import, omit --strict.")
 	}
-	return e.in.explain(err)
+	return nil
 }
 
 // adapt prepares an entry for the ring. An error ends the input.
 func (e *inputEntries) adapt(entry *format.Entry) error {
+	if e.in.strict && e.Format() == format.TSV && entry.Unterminated && entry.Err == nil && !entry.Skip {
+		entry.Err = errUnterminated
+	}
 	if entry.Err == nil && !entry.Skip {
 		entry.Err = e.in.relocation.apply(&entry.Pair)
 	}

@@ -112,6 +112,28 @@ func TestStrictImport(t *testing.T) {
 	w.exits(t, cli.ExitOther, fmt.Sprintf(page, true, 500)+last, "import", "-", "--strict")
 }
 
+// A failed producer leaves nothing in a pipe, or the beginning of a value.
+func TestStrictImportOfCutInput(t *testing.T) {
+	const cut = "a\t1\nk\tval"
+	w, file := newWorld(), saved(t, "in.tsv", []byte(cut))
+	w.must(t, "put", "k", "live")
+	wantContains(t, w.exits(t, cli.ExitOther, "", "import", "-", "--strict"), "standard input is empty")
+	w.exits(t, cli.ExitOther, "", "import", saved(t, "empty", nil), "--strict", "--dry-run")
+	w.exits(t, cli.ExitUsage, "", "import", file, "--strict", "--dry-run")
+	wantContains(t, w.exits(t, cli.ExitUsage, "", "import", file, "--strict"), "line 2", "may be truncated", "Nothing was sent")
+	if got := w.exits(t, cli.ExitUsage, cut, "import", "-", "--strict"); strings.Contains(got, "--skip-bad") || strings.Contains(got, "--resume") {
+		t.Errorf("the hint names a flag that would be refused: %q", got)
+	}
+	if got := w.must(t, "get", "k"); got != "live" {
+		t.Errorf("got %q, want the live value", got)
+	}
+	for _, whole := range []string{cut + "\n", "key,value\nk,v", `{"key":"k","value":"v"}`} {
+		w.exits(t, cli.ExitOK, whole, "import", "-", "--strict")
+	}
+	w.exits(t, cli.ExitOK, "", "import", "-")
+	w.must(t, "import", file)
+}
+
 // A chunked value that lacks any of its blocks must not replace a live value.
 func TestStrictImportOfChunkedValues(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {

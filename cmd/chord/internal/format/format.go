@@ -18,6 +18,8 @@ type Entry struct {
 	Err     error            // this entry is malformed, but reading can continue
 	Skip    bool             // there is nothing to store
 	LeftOut []string         // labels of the data that a ring cannot store; see DescribeLeftOut
+
+	Unterminated bool // the input ends in this line, without a newline
 }
 
 // Position returns the entry's location for messages, such as "line 7" or "entry 3".

@@ -30,7 +30,7 @@ func eachLine(in *bufio.Reader, o readOptions, parse func(line []byte) Entry, em
 		default:
 			e = parse(line)
 		}
-		e.Number, e.Line = r.line, r.line
+		e.Number, e.Line, e.Unterminated = r.line, r.line, r.ended
 		if err := emit(e); err != nil {
 			return err
 		}
@@ -45,6 +45,7 @@ type lineReader struct {
 	end        byte // of a line, 0 for the newline
 	buf        []byte
 	line       int64 // number of the last one
+	ended      bool  // the input has ended inside the last one
 }
 
 // collectionLine is the beginning of a line that has a collection: as JSON, or in a command for Redis.
@@ -73,6 +74,7 @@ func (r *lineReader) read() ([]byte, error) {
 			return nil, err
 		}
 		r.line++
+		r.ended = err != nil
 		if length > most+1 {
 			return nil, errTooLong
 		}
