@@ -44,11 +44,30 @@ func testUpgradeWithinFormat9(t *testing.T, commit string) {
 				if got, err := d.redis("SELECT 6", "APPEND "+key+" x"); err != nil || got != fmt.Sprint(":", size) {
 					t.Fatalf("after the restart of %s, APPEND at %s = %q, %v; want %d", replaced.name, d.name, got, err, size)
 				}
+				checkMemcachedCounters(t, d)
 			}
 		}
 		waitForFormat(t, ring, 9)
 	}
 	finish()
+}
+
+// checkMemcachedCounters uses enough keys to meet owners of both builds. Only the current build can stop at 0.
+func checkMemcachedCounters(t *testing.T, d *chordd) {
+	t.Helper()
+	c, err := dialLines(d.memcached)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	for i := range 20 {
+		for _, step := range [][2]string{{"set counter%d 0 0 1\r\n1", "STORED"}, {"incr counter%d 2", "3"}, {"decr counter%d 5", "0"}} {
+			command := fmt.Sprintf(step[0], i)
+			if got, err := c.ask(command); got != step[1] {
+				t.Fatalf("%q at %s = %q, %v; want %s", command, d.name, got, err, step[1])
+			}
+		}
+	}
 }
 
 // TestUpgradeFromFormat8 upgrades a ring of commit ec927ce1 under load, one server at a time, and then downgrades it.

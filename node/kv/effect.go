@@ -55,12 +55,15 @@ func (o *Op) add(latest *Record) (int64, error) {
 	if latest.Exists() {
 		var err error
 		n, err = strconv.ParseInt(string(latest.Value), 10, 64)
-		if err != nil || o.Strict && string(strconv.AppendInt(nil, n, 10)) != string(latest.Value) {
+		if err != nil || o.Unsigned && n < 0 || o.Strict && string(strconv.AppendInt(nil, n, 10)) != string(latest.Value) {
 			return 0, Unmet(NotNumber, latest)
 		}
 	}
 	if o.Add > 0 && n > math.MaxInt64-o.Add || o.Add < 0 && n < math.MinInt64-o.Add {
 		return 0, Unmet(Overflow, latest)
+	}
+	if o.Unsigned {
+		return max(n+o.Add, 0), nil
 	}
 	return n + o.Add, nil
 }

@@ -122,7 +122,7 @@ func packetCount(down bool) func(s *session, q *request, extras []byte) {
 			initial := binary.BigEndian.Uint64(extras[8:])
 			c.initial, c.born = &initial, lifetime(born)
 		}
-		q.edit, q.tally, q.reply = c.edit, &s.door.counts.incr, sayPacketNumber
+		q.edit, q.count, q.tally, q.reply = c.edit, c, &s.door.counts.incr, sayPacketNumber
 		if down {
 			q.tally = &s.door.counts.decr
 		}

@@ -200,7 +200,8 @@ func count(down bool) reader {
 		if !ok {
 			return "CLIENT_ERROR invalid numeric delta argument"
 		}
-		q.op.Key, q.edit = args[0], (&counting{by: by, down: down}).edit
+		q.count = &counting{by: by, down: down}
+		q.op.Key, q.edit = args[0], q.count.edit
 		q.tally, q.words, q.reply = &s.door.counts.incr, &words{missing: "NOT_FOUND"}, sayNumber
 		if down {
 			q.tally = &s.door.counts.decr

@@ -2,6 +2,7 @@ package memcache
 
 import (
 	"context"
+	"errors"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -83,6 +84,12 @@ func (d *Door) forget(s *session) {
 
 // update carries out a request that reads before it writes.
 func (d *Door) update(ctx context.Context, q *request) {
+	if q.count != nil {
+		q.result, q.err = q.count.atOwner(ctx, d.keys, q.op.Key)
+		if !errors.Is(q.err, errNeedsEdit) {
+			return
+		}
+	}
 	var now node.Result
 	var writes bool
 	r, err := d.keys.Update(ctx, q.op.Key, func(old *node.Result) (op *node.Op, err error) {

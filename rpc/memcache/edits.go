@@ -2,7 +2,6 @@ package memcache
 
 import (
 	"slices"
-	"strconv"
 
 	"github.com/chordkv/chord/node"
 )
@@ -18,55 +17,6 @@ func ifCAS(known uint64) edit {
 		}
 		return &q.op, node.Result{Found: true}, nil
 	}
-}
-
-// counting adds to a number, or takes away from it.
-type counting struct {
-	by      uint64
-	down    bool
-	known   uint64    // the only CAS number that the key may have; 0: any
-	life    *lifetime // what the number gets; nil: it keeps its own
-	initial *uint64   // what a key without a value gets; nil: there must be one
-	born    lifetime  // that of the initial one
-}
-
-func (c *counting) edit(_ *request, old *node.Result) (*node.Op, node.Result, error) {
-	write := &node.Op{Kind: node.OpPut, Flags: old.Flags}
-	var n uint64
-	switch {
-	case !old.Found && c.initial == nil:
-		return nil, node.Result{}, refused(node.Missing, old)
-	case !old.Found:
-		n = *c.initial
-		c.born.expire(write)
-	case c.known != 0 && c.known != cas(old.Version) && len(old.Value) > 0:
-		return nil, node.Result{}, refused(node.Changed, old)
-	default:
-		err := readable(old)
-		if err == nil {
-			n, err = c.add(old)
-		}
-		if err != nil {
-			return nil, node.Result{}, err
-		}
-		if c.life != nil {
-			c.life.expire(write)
-		}
-	}
-	write.Value = strconv.AppendUint(nil, n, 10)
-	return write, node.Result{Found: true, Value: write.Value, Flags: write.Flags, Left: left(write, old)}, nil
-}
-
-// add returns the number that follows. Above the largest one comes 0; below 0 nothing does.
-func (c *counting) add(old *node.Result) (uint64, error) {
-	n, ok := unsigned(old.Value)
-	switch {
-	case !ok:
-		return 0, refused(node.NotNumber, old)
-	case !c.down:
-		return n + c.by, nil
-	}
-	return n - min(n, c.by), nil
 }
 
 // joining puts the value of the request behind what is there, or before it.

@@ -1,6 +1,7 @@
 package memcache
 
 import (
+	"slices"
 	"strconv"
 
 	"github.com/chordkv/chord/node"
@@ -117,6 +118,10 @@ func metaCount(s *session, q *request) string {
 	q.edit = func(q *request, old *node.Result) (*node.Op, node.Result, error) {
 		m.before, m.made = old.Left, !old.Found
 		return c.edit(q, old)
+	}
+	wantsTTL := slices.ContainsFunc(m.flags, func(flag []byte) bool { return flag[0] == 't' })
+	if !wantsTTL { // which the result of an increment lacks
+		q.count = c
 	}
 	return ""
 }

@@ -11,9 +11,10 @@ import (
 
 // request is what a command asks of one key, or an answer that needs no ring.
 type request struct {
-	op     node.Op // with Kind 0 and without edit: nothing
-	edit   edit    // instead of op: what is written depends on what is there
-	quiet  bool    // no client waits for the outcome
+	op     node.Op   // with Kind 0 and without edit: nothing
+	edit   edit      // instead of op: what is written depends on what is there
+	count  *counting // if set, the key's owner may be able to do the edit
+	quiet  bool      // no client waits for the outcome
 	tally  *tally
 	metric *door.Command // nil: it is a part of another one
 

@@ -35,7 +35,7 @@ func (e *Events) AddWrite(op *kv.Op, existed bool) {
 		return
 	case op.Kind == kv.OpDelete:
 		e.Add(op.Key, Del)
-	case op.Kind == kv.OpIncrement:
+	case op.Kind == kv.OpIncrement && !op.Unsigned: // every write of memcached's counters is reported as a SET
 		e.Add(op.Key, IncrBy)
 	case op.Kind == kv.OpAppend, op.Kind == kv.OpPrepend:
 		e.Add(op.Key, Append)

@@ -86,33 +86,37 @@ const (
 	// Redis commands that the key's owner runs and commits. Only servers may send programs, and their encoding is
 	// internal.
 	ChangeKind_CHANGE_KIND_PROGRAM ChangeKind = 9
+	// An increment that rejects a stored number below 0, and stops at 0. Older versions reject it as invalid.
+	ChangeKind_CHANGE_KIND_UNSIGNED_INCREMENT ChangeKind = 10
 )
 
 // Enum value maps for ChangeKind.
 var (
 	ChangeKind_name = map[int32]string{
-		0: "CHANGE_KIND_UNSPECIFIED",
-		1: "CHANGE_KIND_PUT",
-		2: "CHANGE_KIND_DELETE",
-		3: "CHANGE_KIND_INCREMENT",
-		4: "CHANGE_KIND_APPEND",
-		5: "CHANGE_KIND_PREPEND",
-		6: "CHANGE_KIND_MANIFEST",
-		7: "CHANGE_KIND_TOUCH",
-		8: "CHANGE_KIND_SEVERAL",
-		9: "CHANGE_KIND_PROGRAM",
+		0:  "CHANGE_KIND_UNSPECIFIED",
+		1:  "CHANGE_KIND_PUT",
+		2:  "CHANGE_KIND_DELETE",
+		3:  "CHANGE_KIND_INCREMENT",
+		4:  "CHANGE_KIND_APPEND",
+		5:  "CHANGE_KIND_PREPEND",
+		6:  "CHANGE_KIND_MANIFEST",
+		7:  "CHANGE_KIND_TOUCH",
+		8:  "CHANGE_KIND_SEVERAL",
+		9:  "CHANGE_KIND_PROGRAM",
+		10: "CHANGE_KIND_UNSIGNED_INCREMENT",
 	}
 	ChangeKind_value = map[string]int32{
-		"CHANGE_KIND_UNSPECIFIED": 0,
-		"CHANGE_KIND_PUT":         1,
-		"CHANGE_KIND_DELETE":      2,
-		"CHANGE_KIND_INCREMENT":   3,
-		"CHANGE_KIND_APPEND":      4,
-		"CHANGE_KIND_PREPEND":     5,
-		"CHANGE_KIND_MANIFEST":    6,
-		"CHANGE_KIND_TOUCH":       7,
-		"CHANGE_KIND_SEVERAL":     8,
-		"CHANGE_KIND_PROGRAM":     9,
+		"CHANGE_KIND_UNSPECIFIED":        0,
+		"CHANGE_KIND_PUT":                1,
+		"CHANGE_KIND_DELETE":             2,
+		"CHANGE_KIND_INCREMENT":          3,
+		"CHANGE_KIND_APPEND":             4,
+		"CHANGE_KIND_PREPEND":            5,
+		"CHANGE_KIND_MANIFEST":           6,
+		"CHANGE_KIND_TOUCH":              7,
+		"CHANGE_KIND_SEVERAL":            8,
+		"CHANGE_KIND_PROGRAM":            9,
+		"CHANGE_KIND_UNSIGNED_INCREMENT": 10,
 	}
 )
 
@@ -1952,7 +1956,7 @@ const file_chord_v1_kv_proto_rawDesc = "" +
 	"\x05Level\x12\x10\n" +
 	"\fLEVEL_QUORUM\x10\x00\x12\r\n" +
 	"\tLEVEL_ONE\x10\x01\x12\r\n" +
-	"\tLEVEL_ALL\x10\x02*\x85\x02\n" +
+	"\tLEVEL_ALL\x10\x02*\xa9\x02\n" +
 	"\n" +
 	"ChangeKind\x12\x1b\n" +
 	"\x17CHANGE_KIND_UNSPECIFIED\x10\x00\x12\x13\n" +
@@ -1964,7 +1968,9 @@ const file_chord_v1_kv_proto_rawDesc = "" +
 	"\x14CHANGE_KIND_MANIFEST\x10\x06\x12\x15\n" +
 	"\x11CHANGE_KIND_TOUCH\x10\a\x12\x17\n" +
 	"\x13CHANGE_KIND_SEVERAL\x10\b\x12\x17\n" +
-	"\x13CHANGE_KIND_PROGRAM\x10\t*n\n" +
+	"\x13CHANGE_KIND_PROGRAM\x10\t\x12\"\n" +
+	"\x1eCHANGE_KIND_UNSIGNED_INCREMENT\x10\n" +
+	"*n\n" +
 	"\tCondition\x12\x14\n" +
 	"\x10CONDITION_ALWAYS\x10\x00\x12\x17\n" +
 	"\x13CONDITION_IF_ABSENT\x10\x01\x12\x18\n" +

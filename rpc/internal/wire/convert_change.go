@@ -29,6 +29,15 @@ var changeKinds = [...]node.Kind{
 	chordv1.ChangeKind_CHANGE_KIND_TOUCH:     node.OpTouch,
 	chordv1.ChangeKind_CHANGE_KIND_SEVERAL:   node.OpTxn,
 	chordv1.ChangeKind_CHANGE_KIND_PROGRAM:   node.OpProgram,
+
+	chordv1.ChangeKind_CHANGE_KIND_UNSIGNED_INCREMENT: node.OpIncrement,
+}
+
+func changeKindOf(op *node.Op) chordv1.ChangeKind {
+	if op.Kind == node.OpIncrement && op.Unsigned {
+		return chordv1.ChangeKind_CHANGE_KIND_UNSIGNED_INCREMENT
+	}
+	return chordv1.ChangeKind(max(slices.Index(changeKinds[:], op.Kind), 0))
 }
 
 // appendChange appends the call's operation as a ChangeRequest.
@@ -41,7 +50,7 @@ func (c *OpCall) appendChange(b []byte) []byte {
 	b = appendBool(b, 4, c.Direct)
 	b = appendBytes(b, 5, requestToProto(&op.Request))
 	b = appendBool(b, 6, op.Retry)
-	b = appendUint(b, 7, uint64(max(slices.Index(changeKinds[:], op.Kind), 0)))
+	b = appendUint(b, 7, uint64(changeKindOf(op)))
 	b = appendUint(b, 8, uint64(op.If))
 	b = appendVersion(b, 9, op.Version)
 	b = appendUint(b, 10, protowire.EncodeZigZag(op.Add))
@@ -140,6 +149,7 @@ func ChangeFromProto(m *chordv1.ChangeRequest) (node.Op, error) {
 		If:  node.Condition(m.GetCondition()), Version: VersionFromProto(m.GetVersion()), Add: m.GetAdd(), Initial: m.GetInitial(),
 		TTL: time.Duration(m.GetTtlNs()), Expires: m.GetExpires(), Flags: m.GetFlags(), Form: form, Strict: m.GetStrict(), Shrinks: m.GetShrinks(),
 		Floor: m.GetFloor(), Deadline: m.GetDeadlineMs(), Issued: m.GetIssuedMs(),
+		Unsigned: m.GetKind() == chordv1.ChangeKind_CHANGE_KIND_UNSIGNED_INCREMENT,
 	}
 	if op.Kind == node.OpPut || op.Kind == node.OpManifest {
 		op.Value = valueFromProto(op.Value, true)

@@ -129,7 +129,7 @@ func (g generator) op() node.Op {
 		op.Value = g.bytes(1 + g.IntN(3))
 	case node.OpIncrement:
 		op.Add, op.Initial = int64(g.Uint64()), int64(g.Uint64())
-		op.Strict = g.IntN(2) == 0
+		op.Strict, op.Unsigned = g.IntN(2) == 0, g.IntN(2) == 0
 	}
 	switch {
 	case op.Kind == node.OpGet:
@@ -350,7 +350,7 @@ func TestConvertRefuses(t *testing.T) {
 		"level: -1 is not":                                    op(&chordv1.OpCall{Op: &chordv1.OpCall_Put{Put: &chordv1.PutRequest{Level: -1}}}),
 		"request: the field must be empty or have 16 bytes":   op(&chordv1.OpCall{Op: &chordv1.OpCall_Delete{Delete: &chordv1.DeleteRequest{Request: id}}}),
 		"kind: 0 is not a known kind":                         change(&chordv1.ChangeRequest{}),
-		"kind: 10 is not a known kind":                        change(&chordv1.ChangeRequest{Kind: 10}),
+		"kind: 11 is not a known kind":                        change(&chordv1.ChangeRequest{Kind: 11}),
 		"condition: 4 is no":                                  change(&chordv1.ChangeRequest{Kind: 1, Condition: 4}),
 		"condition: missing":                                  change(&chordv1.ChangeRequest{Kind: 1}),
 		"record.expires: the value must be between":           rec(&chordv1.Record{Key: id, Version: VersionToProto(node.Version{Time: 1}), Expires: -1}),
