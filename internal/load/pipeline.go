@@ -99,6 +99,9 @@ func (p *Pipeline) Wait(until time.Time) {
 	p.postponed, p.refused = 0, err != nil
 }
 
+// Refused reports whether Admit will refuse the next command.
+func (p *Pipeline) Refused() bool { return p.refused }
+
 // Charge records time that the connection has spent on commands without a cost, such as INFO or CLIENT LIST.
 func (p *Pipeline) Charge(d time.Duration) {
 	if p != nil {

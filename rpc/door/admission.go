@@ -83,6 +83,11 @@ func (c *conn) awaitTurn() {
 		latest = latest.Add(maxSilence)
 	}
 	c.admission.Wait(latest.Add(max(c.server.cfg.Timeout-minTimeLeft, 0)))
+	if c.abandoned && c.admission.Refused() {
+		// Its next command cannot wait either. If a crowd has disconnected, refusing at full speed would starve the
+		// admitted work of the remaining clients.
+		time.Sleep(load.Tolerance(c.server.cfg.Timeout))
+	}
 	now := time.Now()
 	c.renewDeadline(now)
 	if now.After(latest) {

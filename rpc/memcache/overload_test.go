@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"net"
+	"strings"
 	"testing"
 	"time"
 
@@ -14,6 +15,14 @@ import (
 	"github.com/chordkv/chord/rpc/door"
 	"github.com/chordkv/chord/rpc/memcache"
 )
+
+// admittingServer returns a server with the default timeout, and the Admission that its commands count toward.
+func admittingServer(p *doortest.Process) (*door.Server, *load.Admission) {
+	frontend := memcache.New(memcache.Config{Keys: door.NewKeys(p), MaxValue: maxValue, AllowFlush: true})
+	server, admission := door.NewServer(door.Config{Timeout: 400 * time.Millisecond, Open: frontend.Session}), new(load.Admission)
+	server.Internal(contract.InModule{}).ShareAdmission(admission)
+	return server, admission
+}
 
 func TestOverloadedReplies(t *testing.T) {
 	const refusal = "SERVER_ERROR the server is overloaded, nothing applied\r\n"
@@ -30,10 +39,8 @@ func TestOverloadedReplies(t *testing.T) {
 		"set n 0 0 1 noreply\r\nv\r\nset k 0 0 1\r\nv\r\nget n\r\n": refusal + "VALUE n 0 1\r\nv\r\nEND\r\n",
 	} {
 		raced.Bubble(t, func(t *testing.T) {
-			p, admission := doortest.New(t), new(load.Admission)
-			frontend := memcache.New(memcache.Config{Keys: door.NewKeys(p), MaxValue: maxValue, AllowFlush: true})
-			server := door.NewServer(door.Config{Timeout: 400 * time.Millisecond, Open: frontend.Session})
-			server.Internal(contract.InModule{}).ShareAdmission(admission)
+			p := doortest.New(t)
+			server, admission := admittingServer(p)
 			defer server.Stop(context.Background())
 			time.AfterFunc(5*time.Second, doortest.Occupy(admission))
 
@@ -49,4 +56,24 @@ func TestOverloadedReplies(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Nobody reads these refusals. If a thousand connections produced them at full speed, admitted work would time out.
+func TestBacklogOfDisconnectedClientIsRefusedSlowly(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
+		server, admission := admittingServer(doortest.New(t))
+		defer server.Stop(context.Background())
+		defer doortest.Occupy(admission)()
+
+		ours, theirs := net.Pipe()
+		server.ServeConn(theirs)
+		if _, err := io.WriteString(ours, strings.Repeat("set k 0 0 1\r\nv\r\n", 200)); err != nil {
+			t.Fatal(err)
+		}
+		ours.Close()
+		time.Sleep(5 * time.Second)
+		if refused := admission.Stats().Refused; refused < 2 || refused > 20 {
+			t.Errorf("the server refused %d of 200 commands", refused)
+		}
+	})
 }
