@@ -115,8 +115,9 @@ func (p *Pipeline) MustYield() bool {
 	return p.Exempt || p.unadmitted >= TimeSlice && p.ticket.room == 0
 }
 
-// Yield precedes a run for which MustYield is true. If hundreds of those runs were runnable together, admitted work would
-// time out behind them. They therefore start one at a time, each after the goroutines that are already runnable.
+// Yield precedes a run that needs no room, such as one for which MustYield is true. If hundreds of those runs were
+// runnable together, admitted work would time out behind them. They therefore start one at a time, each after the
+// goroutines that are already runnable.
 func (p *Pipeline) Yield() {
 	p.unadmitted = 0
 	a := p.Client.admission

@@ -85,8 +85,8 @@ func (c *conn) awaitTurn() {
 	c.admission.Wait(latest.Add(max(c.server.cfg.Timeout-minTimeLeft, 0)))
 	if c.abandoned && c.admission.Refused() {
 		// Its next command cannot wait either. If a crowd has disconnected, refusing at full speed would starve the
-		// admitted work of the remaining clients.
-		time.Sleep(load.Tolerance(c.server.cfg.Timeout))
+		// admitted work of the remaining clients. A pause instead would let later writes without a reply expire.
+		c.admission.Yield()
 	}
 	now := time.Now()
 	c.renewDeadline(now)

@@ -58,22 +58,23 @@ func TestOverloadedReplies(t *testing.T) {
 	}
 }
 
-// Nobody reads these refusals. If a thousand connections produced them at full speed, admitted work would time out.
-func TestBacklogOfDisconnectedClientIsRefusedSlowly(t *testing.T) {
+// The server must get through the refusals before the timeout of the closed connection ends.
+func TestNoreplyWriteBehindRefusalsSurvivesDisconnect(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
-		server, admission := admittingServer(doortest.New(t))
+		p := doortest.New(t)
+		server, admission := admittingServer(p)
 		defer server.Stop(context.Background())
-		defer doortest.Occupy(admission)()
+		time.AfterFunc(3*time.Second, doortest.Occupy(admission))
 
 		ours, theirs := net.Pipe()
 		server.ServeConn(theirs)
-		if _, err := io.WriteString(ours, strings.Repeat("set k 0 0 1\r\nv\r\n", 200)); err != nil {
+		if _, err := io.WriteString(ours, strings.Repeat("set k 0 0 1\r\nv\r\n", 200)+"set n 0 0 1 noreply\r\nv\r\n"); err != nil {
 			t.Fatal(err)
 		}
 		ours.Close()
 		time.Sleep(5 * time.Second)
-		if refused := admission.Stats().Refused; refused < 2 || refused > 20 {
-			t.Errorf("the server refused %d of 200 commands", refused)
+		if got := clientOf(t, p).send("get k n\r\n"); got != "VALUE n 0 1\r\nv\r\nEND\r\n" {
+			t.Errorf("got %q", got)
 		}
 	})
 }
