@@ -64,10 +64,11 @@ func isConflict(err error, kind node.Conflict) bool {
 }
 
 // orNeedsEdit replaces the refusals that memcached might not share. It accepts white space around a number, and wraps
-// around at 2^64. An older server rejects every unsigned increment as invalid.
+// around at 2^64. It reports a missing key even if the store is full. An older server rejects every unsigned
+// increment as invalid.
 func orNeedsEdit(err error) error {
 	switch door.FailureOf(err) {
-	case door.NotNumber, door.Overflow, door.Refused, door.Invalid:
+	case door.NotNumber, door.Overflow, door.Refused, door.Full, door.Invalid:
 		return errNeedsEdit
 	}
 	return err

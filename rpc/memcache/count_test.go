@@ -84,3 +84,16 @@ func TestCountersAgreeWithOlderOwners(t *testing.T) {
 		}
 	})
 }
+
+func TestCounterMissesNeedNoSpace(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
+		p := doortest.New(t)
+		clientOf(t, p).send("set text 0 0 1\r\nx\r\nset n 0 0 1\r\n1\r\n")
+		full := hookedWrites{p, func(context.Context, node.Op) (node.Result, error) { return node.Result{}, node.ErrStoreFull }}
+		const want = "NOT_FOUND\r\nNF\r\nCLIENT_ERROR cannot increment or decrement non-numeric value\r\n" +
+			"SERVER_ERROR out of memory storing object\r\n"
+		if got := clientOf(t, full).send("incr k 1\r\nma k\r\ndecr text 1\r\nincr n 1\r\n"); got != want {
+			t.Errorf("got %q", got)
+		}
+	})
+}
