@@ -39,6 +39,7 @@ var releases = []release{
 	{"ec927ce1", false},
 	{"271a8bd2", false},
 	{"b9519aa5", false},
+	{"633a7a39", false},
 }
 
 //go:embed known.txt
