@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"io"
-	"strconv"
 	"sync"
 	"time"
 
@@ -120,7 +119,7 @@ func callDriver[C io.Closer](dial func(string) (C, error), data dataset, steps .
 			var key string
 			for step, more := 0, true; more; _, more = <-requests {
 				if step == 0 {
-					key = data.prefix + strconv.Itoa(int(c.crowd.serial.Add(1))%data.keys)
+					key = data.key(int(c.crowd.serial.Add(1)) % data.keys)
 				}
 				c.finish(outcomeOf(steps[step](ctx, conn, key, value)), 1)
 				step = (step + 1) % len(steps)

@@ -9,7 +9,7 @@ import (
 
 // checkCommands repeats every request at a low load, which shows that the errors of a draw are due to its load.
 func checkCommands(ctx context.Context, o *options) error {
-	return onRing(ctx, o, "check", func(r *ring) error {
+	return threeServers.run(ctx, o, "check", func(r *ring) error {
 		var problems []error
 		all := o.fixed.candidates()
 		for i, d := range all {

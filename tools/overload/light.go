@@ -20,12 +20,17 @@ const lightCommand = "light-clients"
 
 var lightData = newDataset("light", 1)
 
+// memcachedWriter is a light client that only writes, because the floor of the scenarios counts writes.
+const memcachedWriter = "memcached-writer"
+
 // lightDrivers write and then read a small key that no heavy client uses.
 var lightDrivers = map[string]driver{
 	"redis":     redisStream(split("set KEY 1; get KEY", map[string]string{"KEY": lightData.prefix + keyNumber}), lightData.keys).driver(),
 	"memcached": memcachedDriver(memcachedSet+";get KEY", lightData),
 	"go":        callDriver(dialGo, lightData, setAndGet(goCases)),
 	"grpc":      callDriver(dialGRPC, lightData, setAndGet(grpcCases)),
+
+	memcachedWriter: memcachedDriver(memcachedSet, newDataset("writer", 1)),
 }
 
 func setAndGet[C io.Closer](cases map[string]call[C]) call[C] {
@@ -42,6 +47,12 @@ type lightReport struct {
 	Counts  [kinds]int
 	Samples [kinds]string
 	P99     time.Duration
+}
+
+func (r lightReport) tally() tally { return tally{r.Counts, r.Samples} }
+
+func (r lightReport) String() string {
+	return fmt.Sprintf("p99 %.3f s, %v", r.P99.Seconds(), r.tally())
 }
 
 // startLight starts a light client for each address. The caller must call stop.

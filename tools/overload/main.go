@@ -10,6 +10,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -22,6 +23,10 @@ type options struct {
 	draws, memoryMiB int
 	duration         time.Duration
 	fixed            draw // the dimensions with a zero value are drawn
+
+	scenario string
+	count    int           // 0 is drawn
+	deadline time.Duration // 0 is drawn
 }
 
 func main() {
@@ -53,12 +58,16 @@ func parse(args []string) (*options, error) {
 	flags.Uint64Var(&o.seed, "seed", 1, "the seed of the draws")
 	flags.IntVar(&o.draws, "draws", 1, "the number of draws")
 	flags.IntVar(&o.memoryMiB, "memory", 2048, "each server's GOMEMLIMIT in `MiB`, which its resident memory must not exceed")
-	flags.DurationVar(&o.duration, "duration", 8*time.Second, "the duration of the shapes sustained and waiting")
+	flags.DurationVar(&o.duration, "duration", 8*time.Second, "the duration of the shapes sustained and waiting, and of a bulk load")
+	flags.StringVar(&o.scenario, "scenario", "", "run all scenarios, or those whose `name` begins like this: bulk, deadline, memory/256, bulk/mset")
+	flags.IntVar(&o.count, "count", 0, "a scenario's size, such as the keys of an MSET or the goroutines of a burst")
+	flags.DurationVar(&o.deadline, "deadline", 0, "the deadline of a scenario's burst")
 	o.fixed.register(flags)
 	_ = flags.Parse(args) // exits after an error
 
 	problems := []error{
 		o.fixed.validate(),
+		o.validateScenario(),
 		require(flags.NArg() == 0, "unexpected arguments: %q", flags.Args()),
 		require(o.bin != "", "-bin is required"),
 		require(o.draws > 0, "-draws must be positive"),
@@ -85,6 +94,33 @@ func parse(args []string) (*options, error) {
 	return &o, errors.Join(problems...)
 }
 
+func (o *options) validateScenario() error {
+	if o.scenario == "" {
+		return require(o.count == 0 && o.deadline == 0, "-count and -deadline need -scenario")
+	}
+	var names []string
+	for _, s := range selectScenarios("all") {
+		names = append(names, s.name)
+	}
+	selected := selectScenarios(o.scenario)
+	problems := []error{
+		require(len(selected) > 0, "-scenario must be all, or the first parts of one of %v", names),
+		require(!o.check && o.plot == "" && o.draws == 1, "-scenario excludes -check, -plot and -draws"),
+		require(o.fixed == draw{connections: o.fixed.connections}, "-scenario can fix only -count, -connections and -deadline"),
+		require(o.count == 0 || len(selected) <= 1, "-count needs a single scenario"),
+		require(o.deadline == 0 || o.deadline >= time.Millisecond && o.deadline <= ampleDeadline, "-deadline must be between 1ms and %v", ampleDeadline),
+	}
+	if len(selected) == 1 {
+		s := selected[0]
+		most := 4 * slices.Max(s.counts)
+		if s.deadlines != nil {
+			most = maxCalls
+		}
+		problems = append(problems, require(o.count >= 0 && o.count <= most, "-count must be between 1 and %d", most))
+	}
+	return errors.Join(problems...)
+}
+
 // require returns an error unless a condition holds.
 func require(ok bool, format string, args ...any) error {
 	if ok {
@@ -108,6 +144,8 @@ func run(o *options) error {
 	switch {
 	case o.check:
 		return checkCommands(ctx, o)
+	case o.scenario != "":
+		return runScenarios(ctx, o)
 	case o.plot != "":
 		return plotLoad(ctx, o)
 	}

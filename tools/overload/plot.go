@@ -31,7 +31,7 @@ func plotLoad(ctx context.Context, o *options) error {
 	}
 	data := newDataset("k", d.size)
 	onChord := func(f func(workload) error) error {
-		return onRing(ctx, o, "plot", func(r *ring) error {
+		return threeServers.run(ctx, o, "plot", func(r *ring) error {
 			w, err := prepare(ctx, r, d, data)
 			if err != nil {
 				return err

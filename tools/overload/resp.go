@@ -23,6 +23,11 @@ func redisStream(commands [][]string, keys int) stream {
 	return stream{request: string(request), replies: len(commands), read: readRedis, keys: keys}
 }
 
+// redisDriver sends one command, whose keyNumber cycles through so many numbers.
+func redisDriver(numbers int, words ...string) driver {
+	return redisStream([][]string{words}, numbers).driver()
+}
+
 // readRedis skips one RESP2 reply. It also finds the errors inside an array, such as the reply to EXEC.
 func readRedis(in *bufio.Reader) (outcome, error) {
 	line, err := in.ReadSlice('\n')

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/chordkv/chord/tools/doors/servers"
@@ -25,15 +26,36 @@ type ring struct {
 	all, live []*servers.Chordd
 }
 
-// onRing calls f with three servers that have finished their elections. The name is for their logs.
-func onRing(ctx context.Context, o *options, name string, f func(*ring) error) error {
+// A ringConfig describes the servers of a ring.
+type ringConfig struct {
+	servers  int
+	limitMiB int           // of each server's cgroup; 0 means no cgroup
+	timeout  time.Duration // of Redis and memcached commands; 0 means the defaults
+}
+
+var threeServers = ringConfig{servers: 3}
+
+// run calls f with new servers that have finished their elections. The name is for their logs.
+func (config ringConfig) run(ctx context.Context, o *options, name string, f func(*ring) error) (err error) {
 	dir, err := os.MkdirTemp("", "overload-")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(dir)
 	r := &ring{programs: servers.Programs(o.bin), dir: dir}
-	r.all, err = r.programs.Ring(dir, 3, serverArgs...)
+	programs, args := r.programs, serverArgs
+	if config.timeout > 0 {
+		args = append([]string{"--resp-timeout", config.timeout.String(), "--memcached-timeout", config.timeout.String()}, args...)
+	}
+	if config.limitMiB > 0 {
+		var remove func() error
+		programs, remove, err = limitMemory(o.bin, dir, config)
+		defer func() { err = errors.Join(err, remove()) }()
+		if err != nil {
+			return fmt.Errorf("cannot limit the servers' memory, which needs root and the cgroup controller: %w", err)
+		}
+	}
+	r.all, err = programs.Ring(dir, config.servers, args...)
 	if err != nil {
 		return err
 	}
@@ -97,6 +119,17 @@ func (r *ring) settled(ctx context.Context) error {
 	}
 	after, err := r.takeovers(ctx)
 	return errors.Join(err, require(outgoing == 0 && after == before, "the ring has not settled"))
+}
+
+// running returns an error if a server has exited.
+func (r *ring) running() error {
+	for i, s := range r.live {
+		if s.Signal(syscall.Signal(0)) != nil {
+			output := s.Output()
+			return fmt.Errorf("server %d was killed or has crashed; its log ends with: %s", i, output[max(0, len(output)-300):])
+		}
+	}
+	return nil
 }
 
 func (r *ring) takeovers(ctx context.Context) (int, error) {

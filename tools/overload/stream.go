@@ -11,6 +11,9 @@ import (
 // keyNumber marks the places in a request that receive the number of its keys.
 const keyNumber = "########"
 
+// neverRepeated is how many numbers fit in keyNumber.
+const neverRepeated = 100_000_000
+
 // A stream describes the requests of a pipelined protocol. They are encoded only once, to leave the CPU to the servers.
 type stream struct {
 	request string

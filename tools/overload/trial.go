@@ -19,7 +19,7 @@ var errSlow = errors.New("a request takes over a tenth of its timeout on an idle
 
 // runTrial measures a draw on a new ring. After an error, the result contains what was measured until then.
 func runTrial(ctx context.Context, o *options, d draw, name string) (res result, err error) {
-	err = onRing(ctx, o, name, func(r *ring) error {
+	err = threeServers.run(ctx, o, name, func(r *ring) error {
 		w, err := prepare(ctx, r, d, newDataset("k", d.size))
 		if err != nil {
 			return err
@@ -150,7 +150,7 @@ func (res *result) applyLoad(ctx context.Context, r *ring, w workload, d draw, d
 	}
 	res.heavy.merge(heavy.close())
 	report, err := stopLight()
-	res.light, res.lightP99 = tally{report.Counts, report.Samples}, report.P99
+	res.light, res.lightP99 = report.tally(), report.P99
 	return errors.Join(err, <-fault)
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"strconv"
 	"time"
 )
 
@@ -30,6 +31,14 @@ type dataset struct {
 	prefix string
 	keys   int
 	value  string
+	padded bool // Go and gRPC clients name the keys as the pipelined protocols do
+}
+
+func (data dataset) key(number int) string {
+	if data.padded {
+		return fmt.Sprintf("%s%0*d", data.prefix, len(keyNumber), number)
+	}
+	return data.prefix + strconv.Itoa(number)
 }
 
 func newDataset(prefix string, size int) dataset {
@@ -37,7 +46,7 @@ func newDataset(prefix string, size int) dataset {
 	for i := range value {
 		value[i] = 'a' + byte(r.IntN(26))
 	}
-	return dataset{prefix, min(loadedKeys, dataBytes/size), string(value)}
+	return dataset{prefix: prefix, keys: min(loadedKeys, dataBytes/size), value: string(value)}
 }
 
 // ownKeys returns the number of private keys for each client. It lets the longest pipeline of measurePeak use different

@@ -1,0 +1,103 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+)
+
+// A heavyLoad is the requests of a scenario that runs beside light clients.
+type heavyLoad struct {
+	protocol string
+	request  driver
+	depth    int // how many requests a connection starts together; 0 means one
+
+	setup  driver // a Redis request that creates the keys with one number; may be nil
+	setups int
+
+	companion driver // a Redis client of each server that runs throughout, such as a subscriber; may be nil
+}
+
+func (l heavyLoad) createKeys(ctx context.Context, r *ring) error {
+	if l.setup == nil {
+		return nil
+	}
+	loader := newCrowd(ctx, l.setup, r.addrs(draw{protocol: "redis"}), 1)
+	defer loader.close()
+	for range l.setups {
+		if err := loader.must(ctx, 1); err != nil {
+			return fmt.Errorf("create the keys: %w", err)
+		}
+	}
+	return nil
+}
+
+// A besideResult is the measurements of a heavy load and of the light clients beside it.
+type besideResult struct {
+	heavy                tally
+	redis, memcached     lightReport
+	takeovers, memoryMiB int
+}
+
+// runBesideLight calls apply, which returns the outcomes of the heavy clients, while each server has a light Redis
+// client and a light memcached client.
+func (l heavyLoad) runBesideLight(ctx context.Context, r *ring, apply func(context.Context) (tally, error)) (res besideResult, err error) {
+	before, err := r.takeovers(ctx)
+	if err != nil {
+		return res, err
+	}
+	redisAddrs := r.addrs(draw{protocol: "redis"})
+	if l.companion != nil {
+		companions := newCrowd(ctx, l.companion, redisAddrs, len(redisAddrs))
+		defer companions.close()
+		companions.loop(1)
+	}
+	stopRedis, err := startLight(ctx, "redis", redisAddrs)
+	if err != nil {
+		return res, err
+	}
+	stopMemcached, err := startLight(ctx, memcachedWriter, r.addrs(draw{protocol: "memcached"}))
+	if err != nil {
+		_, stopErr := stopRedis()
+		return res, errors.Join(err, stopErr)
+	}
+
+	// Without this, the heavy clients would wait for a server that has been killed.
+	loadCtx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() {
+		defer cancel()
+		for loadCtx.Err() == nil && r.running() == nil {
+			sleep(loadCtx, 100*time.Millisecond)
+		}
+	}()
+	var loadErr, redisErr, memcachedErr error
+	res.heavy, loadErr = apply(loadCtx)
+	res.memcached, memcachedErr = stopMemcached()
+	res.redis, redisErr = stopRedis()
+	if err := r.running(); err != nil {
+		return res, err
+	}
+
+	after, err := r.takeovers(ctx)
+	if err == nil {
+		res.takeovers = after - before
+		res.memoryMiB, err = r.peakMiB()
+	}
+	return res, errors.Join(loadErr, redisErr, memcachedErr, err)
+}
+
+// judgeLight returns the floors that the light clients miss.
+func (res besideResult) judgeLight() error {
+	redis, memcached := res.redis.tally(), res.memcached.tally()
+	return errors.Join(
+		require(redis.errors() == 0, "%d errors of light Redis clients", redis.errors()),
+		require(10*memcached.errors() <= memcached.total(), "%d of %d light memcached writes have failed", memcached.errors(), memcached.total()),
+	)
+}
+
+func (res besideResult) String() string {
+	return fmt.Sprintf("%d takeovers, %d MiB | heavy: %v | light Redis: %v | light memcached: %v",
+		res.takeovers, res.memoryMiB, res.heavy, res.redis, res.memcached)
+}
