@@ -16,6 +16,10 @@ type changes struct {
 	acknowledged kv.Record  // the newest record that a quorum has acknowledged
 }
 
+// maxKeptValue is the largest value that is kept for a watch that is not sleeping. Such a watch may be blocked by its
+// client for any length of time. It reads a larger value when it is ready for it.
+const maxKeptValue = 32 << 10
+
 // Writes holds the watches that wait for the end of a batch of writes.
 type Writes struct {
 	in      *Watches
@@ -48,7 +52,8 @@ func (w Writes) Acknowledge(r *kv.Record) {
 	w.in.Mu.Lock()
 	defer w.in.Mu.Unlock()
 	for _, watch := range w.in.ByKey[string(r.Key)] {
-		if c := &watch.changes; c.deferred && r.Version.Newer(c.acknowledged.Version) {
+		mayKeep := watch.wake != nil || len(r.Value) <= maxKeptValue
+		if c := &watch.changes; mayKeep && c.deferred && r.Version.Newer(c.acknowledged.Version) {
 			c.acknowledged = *r
 		}
 	}
