@@ -50,7 +50,9 @@ type KVServiceClient interface {
 	// Watch streams the changes of a key. Each message is a state that a quorum holds. The stream starts with the key's
 	// current state, if that state is newer than the version in the request. If the key changes quickly, the stream may
 	// skip all but the latest change. The server sends the response headers as soon as the watch has started. The stream
-	// ends when the caller cancels it, the server stops, or the server does not own the key (NOT_OWNER).
+	// ends when the caller cancels it, the server stops, or the key is unavailable. The server follows the key from
+	// owner to owner. It fails with NOT_OWNER instead if the call has the metadata "chord-cluster", as those of the Go
+	// client do.
 	Watch(ctx context.Context, in *WatchRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[GetResponse], error)
 	// WatchPrefix streams the keys with a given prefix that this server stores, including keys that it does not own. The
 	// stream carries keys and versions, but no values. It lists the existing keys and then reports each write. To watch a
@@ -180,7 +182,9 @@ type KVServiceServer interface {
 	// Watch streams the changes of a key. Each message is a state that a quorum holds. The stream starts with the key's
 	// current state, if that state is newer than the version in the request. If the key changes quickly, the stream may
 	// skip all but the latest change. The server sends the response headers as soon as the watch has started. The stream
-	// ends when the caller cancels it, the server stops, or the server does not own the key (NOT_OWNER).
+	// ends when the caller cancels it, the server stops, or the key is unavailable. The server follows the key from
+	// owner to owner. It fails with NOT_OWNER instead if the call has the metadata "chord-cluster", as those of the Go
+	// client do.
 	Watch(*WatchRequest, grpc.ServerStreamingServer[GetResponse]) error
 	// WatchPrefix streams the keys with a given prefix that this server stores, including keys that it does not own. The
 	// stream carries keys and versions, but no values. It lists the existing keys and then reports each write. To watch a

@@ -57,6 +57,7 @@ type clientConn struct {
 	client     atomic.Bool  // whether it has made a KVService call
 	calls      atomic.Int32 // RPCs in flight, except batch streams, which clients keep open
 	lastActive atomic.Int64 // start of the latest RPC, in Unix nanoseconds
+	moved      atomic.Int64 // see Moved
 }
 
 func newConnLimiter(maxClients int) *connLimiter {
@@ -95,7 +96,7 @@ func (c *connLimiter) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthI
 	if string(replay.begin) == frames.Begin {
 		return c.framed.accept(raw, replay, cc)
 	}
-	return replay, cc, nil
+	return countedConn{replay, cc}, cc, nil
 }
 
 // replayConn replays the bytes that were read from a connection to detect its protocol.

@@ -95,6 +95,9 @@ func (p *port) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, er
 	if p.framed != nil && state.NegotiatedProtocol == frames.Protocol {
 		return p.framed.accept(raw, sessionConn{secure, s}, s)
 	}
+	if s.client != nil {
+		return countedConn{sessionConn{secure, s}, s.client}, s, nil
+	}
 	return sessionConn{secure, s}, s, nil
 }
 

@@ -69,16 +69,20 @@ func reconnect(maxDelay time.Duration) grpc.DialOption {
 // AcceptOptions returns the server options that match DialOptions. memory is the server's budget for client requests in
 // bytes, and determines the flow-control windows.
 func AcceptOptions(maxMessage int, memory int64) []grpc.ServerOption {
-	window := int32(min(max(memory/8, 4*minWindow), connWindow))
+	window := int32(AcceptedWindow(memory))
 	return []grpc.ServerOption{
 		grpc.MaxRecvMsgSize(maxMessage), grpc.MaxSendMsgSize(maxMessage), grpc.MaxHeaderListSize(maxHeaderBytes),
-		grpc.StaticStreamWindowSize(window / 4), grpc.StaticConnWindowSize(window),
+		grpc.StaticStreamWindowSize(window), grpc.StaticConnWindowSize(4 * window),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: keepaliveTime / 2, PermitWithoutStream: true}),
 		grpc.KeepaliveParams(keepalive.ServerParameters{
 			MaxConnectionIdle: maxConnIdle, Time: probeIdleClient, Timeout: keepaliveTimeout,
 		}),
 	}
 }
+
+// AcceptedWindow returns the bytes that a caller may send on each stream before the server reads them. memory is as for
+// AcceptOptions.
+func AcceptedWindow(memory int64) int { return int(min(max(memory/32, minWindow), streamWindow)) }
 
 // Invoke makes a unary RPC to the server at addr, and converts a gRPC error with wire.ErrorFromStatus.
 func Invoke[Q, A any](

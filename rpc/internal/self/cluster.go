@@ -107,6 +107,11 @@ func Admit(ctx context.Context, l *Local) error {
 	return sameCluster(l, theirs)
 }
 
+// NamesCluster reports whether an incoming RPC names a cluster, as those of servers and of the Go client do.
+func NamesCluster(ctx context.Context) bool {
+	return len(metadata.ValueFromIncomingContext(ctx, clusterKey)) > 0
+}
+
 // sameCluster returns an error if theirs is not the server's cluster. A server that has no cluster yet accepts any.
 func sameCluster(l *Local, theirs node.ClusterID) error {
 	if ours, ok := l.Cluster(); ok && ours != theirs {

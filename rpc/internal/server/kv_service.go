@@ -149,32 +149,6 @@ func (k kvService) Delete(ctx context.Context, m *chordv1.DeleteRequest) (*chord
 	return wire.DeleteToProto(r, m.GetDirect()), nil
 }
 
-// Watch implements KVService. It has no deadline, because the key may never change.
-func (k kvService) Watch(m *chordv1.WatchRequest, stream chordv1.KVService_WatchServer) error {
-	by := k.s.gate.Caller(stream.Context())
-	if err := k.s.checkOp(by, node.Op{Kind: node.OpGet, Key: m.GetKey()}, nil); err != nil {
-		return err
-	}
-	if k.s.draining.Load() {
-		return node.ErrNotReady
-	}
-	_, end, err := k.s.accounts.open(by, forWatch)
-	if err != nil {
-		return err
-	}
-	defer end()
-	unread := backlogOf(stream.Context(), chordv1.KVService_Watch_FullMethodName)
-	return k.s.watch(stream, func(ctx context.Context, p Processor) error {
-		return p.Watch(ctx, m.GetKey(), wire.VersionFromProto(m.GetAfter()), func(r node.Result) error {
-			reserved := unread.reserve(len(r.Value))
-			if !reserved { // the client can resume from the last version that it has received
-				return &access.Refusal{Text: "the watch was canceled, because the client reads its updates too slowly", Err: node.ErrTooManyWatches}
-			}
-			return stream.SendMsg(countedAnswer{wire.GetToProto(r, true), unread, len(r.Value)})
-		})
-	})
-}
-
 // WatchPrefix implements KVService. A draining server still accepts it, because no other server can report what this
 // server stores.
 func (k kvService) WatchPrefix(m *chordv1.WatchPrefixRequest, stream chordv1.KVService_WatchPrefixServer) error {

@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/semaphore"
@@ -34,7 +35,7 @@ type largeValues struct{ fromClients, toClients, toServers transferMemory }
 func newLargeValues(bytes int) largeValues {
 	each := max(bytes/minLargeValues, 1)
 	limit := func() transferMemory {
-		return transferMemory{each, semaphore.NewWeighted(int64(each) * minLargeValues)}
+		return transferMemory{each, semaphore.NewWeighted(int64(each) * minLargeValues), new(atomic.Int32)}
 	}
 	return largeValues{limit(), limit(), limit()}
 }
@@ -91,13 +92,17 @@ func (a *arrival) end() {
 }
 
 // returnsLargeValue reports whether a reply of that size must go through answerValue.
-func returnsLargeValue(call *wire.OpCall, size int) bool {
-	return size > largeValue && call.Op.Kind == node.OpGet
+func (k *opStream) returnsLargeValue(call *wire.OpCall, size int) bool {
+	return call.Op.Kind == node.OpGet && (size > largeValue || k.replies.plain && size > smallResponse)
 }
 
 // answerValue sends the reply to a get of a large value, and never blocks. Without memory for the value, it drops the
 // reply, and executes the get again once there is memory. The message of the call must not be released.
 func (k *opStream) answerValue(entered entry, call *wire.OpCall, reply wire.OpReply) {
+	if k.replies.plain {
+		k.answerPlain(entered, call, reply)
+		return
+	}
 	size, memory := reply.Size(), k.s.largeValues.toServers
 	if k.client {
 		memory = k.s.largeValues.toClients

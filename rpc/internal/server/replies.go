@@ -16,6 +16,7 @@ import (
 type replier[R any, P wire.Item[R]] struct {
 	stream grpc.ServerStream
 	frames *frames.Stream // nil for a gRPC stream, on which every write may block
+	plain  bool           // the stream is a gRPC stream of a client
 	open   *window        // a call leaves this window when its reply has been sent
 	unread *backlog
 	sizes  prometheus.Observer // of the messages, in replies; may be nil
@@ -147,7 +148,24 @@ func (r *replier[R, P]) take() {
 }
 
 // send sends the message that take has built, and may block.
-func (r *replier[R, P]) send() { r.finish(r.stream.SendMsg(&r.message)) }
+func (r *replier[R, P]) send() {
+	if !r.plain {
+		r.finish(r.stream.SendMsg(&r.message))
+		return
+	}
+	// SendMsg returns when gRPC has queued the message, but its memory is in use until the client has read it.
+	var releases []func()
+	for i := range r.batch {
+		if sent := r.batch[i].sent; sent != nil {
+			releases, r.batch[i].sent = append(releases, sent), nil
+		}
+	}
+	r.finish(r.stream.SendMsg(countedAnswer{message: &r.message, backlog: r.unread, sent: func() {
+		for _, release := range releases {
+			release()
+		}
+	}}))
+}
 
 // finish releases a message whose write has ended with err. If more replies are queued, a new goroutine sends them,
 // because the current one may have other work to do.

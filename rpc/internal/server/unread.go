@@ -118,6 +118,13 @@ func (b *backlog) reserve(bytes int) bool {
 	return true
 }
 
+// exceeded reports whether the connections together hold more than the limit.
+func (b *backlog) exceeded() bool {
+	b.all.mu.Lock()
+	defer b.all.mu.Unlock()
+	return b.all.bytes > b.all.limit
+}
+
 // hold adds bytes to the backlog. A negative number releases bytes.
 func (b *backlog) hold(bytes int) {
 	if b == nil || bytes == 0 {
@@ -161,13 +168,22 @@ func (b *backlog) end() {
 	b.ended = true
 }
 
-// caller holds the backlogs of one connection.
+// caller holds the shares of one connection.
 type caller struct {
 	kv, replica backlog
 	admission   load.Client // of its unary RPCs
+
+	requests, responses largeShare
+	buffered            int64 // its part of requestBuffers, whose lock guards it
+
+	connected    context.Context // ends with the connection
+	disconnected context.CancelFunc
 }
 
 type callerKey struct{}
+
+// callerOf returns the connection of an RPC.
+func callerOf(ctx context.Context) *caller { return ctx.Value(callerKey{}).(*caller) }
 
 // backlogOf returns the connection's backlog for a method whose responses can be large, and nil for other methods.
 func backlogOf(ctx context.Context, method string) *backlog {
@@ -191,12 +207,13 @@ type callers struct {
 	kv, replica unread
 	expected    int // initial estimate of a response's size
 	admission   *load.Admission
+	large       largeValues
 }
 
-func newCallers(opts ServerOptions, longestValue int, admission *load.Admission) *callers {
+func newCallers(opts ServerOptions, longestValue int, admission *load.Admission, large largeValues) *callers {
 	return &callers{
 		kv: unread{limit: opts.MaxUnread, count: metrics.Into(opts.Metrics)}, replica: unread{limit: opts.MaxUnread, count: metrics.Into(opts.Metrics)},
-		expected: max(min(longestValue, initialResponseSize), 1), admission: admission,
+		expected: max(min(longestValue, initialResponseSize), 1), admission: admission, large: large,
 	}
 }
 
@@ -204,12 +221,15 @@ func (c *callers) TagConn(ctx context.Context, _ *stats.ConnTagInfo) context.Con
 	began := &caller{kv: backlog{all: &c.kv, expected: c.expected}, replica: backlog{all: &c.replica, expected: c.expected}}
 	began.kv.released.L, began.replica.released.L = &c.kv.mu, &c.replica.mu
 	began.admission = c.admission.NewClient(load.Tolerance(usualTimeout))
+	began.requests, began.responses = newLargeShare(c.large.fromClients), newLargeShare(c.large.toClients)
+	began.connected, began.disconnected = context.WithCancel(context.Background())
 	return context.WithValue(ctx, callerKey{}, began)
 }
 
 func (c *callers) HandleConn(ctx context.Context, s stats.ConnStats) {
 	if _, ok := s.(*stats.ConnEnd); ok {
-		caller := ctx.Value(callerKey{}).(*caller)
+		caller := callerOf(ctx)
+		caller.disconnected()
 		caller.kv.end()
 		caller.replica.end()
 	}
@@ -223,7 +243,8 @@ func (c *callers) HandleRPC(context.Context, stats.RPCStats) {}
 type countedAnswer struct {
 	message any
 	backlog *backlog
-	held    int // bytes reserved for the response until it is encoded
+	held    int    // bytes reserved for the response until it is encoded
+	sent    func() // releases any other memory of the response; may be nil
 }
 
 // encoded replaces the response's reservation with its encoded size.
@@ -253,9 +274,19 @@ func (c answerCodec) Marshal(v any) (mem.BufferSlice, error) {
 func (a countedAnswer) pool(size int) mem.BufferPool {
 	a.encoded(size)
 	if size == 0 {
+		a.release(0)
 		return nil
 	}
-	return newCountedPool(a.backlog, size)
+	a.message = nil // only the buffer needs to stay in memory
+	return newCountedPool(a, size)
+}
+
+// release frees what a response of the given encoded size holds.
+func (a countedAnswer) release(bytes int) {
+	a.backlog.hold(-bytes)
+	if a.sent != nil {
+		a.sent()
+	}
 }
 
 // countedStream counts every response on a stream toward a backlog, including those without a reservation.
@@ -274,7 +305,7 @@ func (s countedStream) SendMsg(m any) error {
 // countedPool releases a response's bytes from its backlog when gRPC returns the buffer after sending.
 type countedPool struct {
 	mem.BufferPool
-	backlog   *backlog
+	answer    countedAnswer
 	bytes     int
 	forgotten runtime.Cleanup
 }
@@ -282,14 +313,14 @@ type countedPool struct {
 // newCountedPool returns the pool for one response that has already been counted. If the caller ends the stream at the
 // wrong moment, gRPC drops the buffer without calling Put. A cleanup then releases the bytes at the next garbage
 // collection.
-func newCountedPool(b *backlog, bytes int) *countedPool {
-	p := &countedPool{BufferPool: mem.DefaultBufferPool(), backlog: b, bytes: bytes}
-	p.forgotten = runtime.AddCleanup(p, func(bytes int) { b.hold(-bytes) }, bytes)
+func newCountedPool(a countedAnswer, bytes int) *countedPool {
+	p := &countedPool{BufferPool: wire.Buffers, answer: a, bytes: bytes}
+	p.forgotten = runtime.AddCleanup(p, a.release, bytes)
 	return p
 }
 
 func (p *countedPool) Put(buf *[]byte) {
 	p.forgotten.Stop()
-	p.backlog.hold(-p.bytes)
+	p.answer.release(p.bytes)
 	p.BufferPool.Put(buf)
 }
