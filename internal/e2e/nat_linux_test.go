@@ -124,7 +124,7 @@ func (f *friend) await(pattern, command string) (match string) {
 // other peer has been upgraded.
 func TestPeersBehindNAT(t *testing.T) {
 	fullTier(t)
-	older := chorddOf(t, lastRelease)
+	older := chorddOf(t, secondOfFormat9) // the last release that admits no guests
 	h := newHosts(t, 4)
 	first, second := newFriend(t, h.namespaces()[0]), newFriend(t, h.namespaces()[1])
 	homes, join := []*friend{h.behindRouter(2), h.behindRouter(3)}, []string{"--join", h.addr(0) + ":7400"}

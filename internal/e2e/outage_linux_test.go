@@ -192,6 +192,8 @@ func longOutage(t *testing.T, limit func(*chordd)) {
 
 func TestDropBesideLastRelease(t *testing.T) { testDropBeside(t, lastRelease) }
 
+func TestDropBesideSecondOfFormat9(t *testing.T) { testDropBeside(t, secondOfFormat9) }
+
 func TestDropBesideFirstOfFormat9(t *testing.T) { testDropBeside(t, firstOfFormat9) }
 
 // Commit ec927ce1 never drops a replica itself.

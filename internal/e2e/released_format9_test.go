@@ -34,14 +34,19 @@ func TestFormat9Snapshot(t *testing.T) {
 
 // TestFormat9SecondRelease opens the data directories, backups and snapshot of commit b9519aa5. That release stores
 // smaller collections in pages, and records the time of the last snapshot.
-func TestFormat9SecondRelease(t *testing.T) {
+func TestFormat9SecondRelease(t *testing.T) { testArchivesOf(t, secondOfFormat9) }
+
+// TestFormat9ThirdRelease does the same for commit 633a7a39, whose directories also record how much of the log is synced.
+func TestFormat9ThirdRelease(t *testing.T) { testArchivesOf(t, "633a7a39") }
+
+func testArchivesOf(t *testing.T, commit string) {
 	fullTier(t)
 	t.Parallel()
 	for kind, open := range map[string]func(*testing.T, string) []*chordd{
 		"ring": startArchivedRing, "backup": restoreArchivedRing, "snapshot": restoreArchivedSnapshot,
 	} {
 		t.Run(kind, func(t *testing.T) {
-			dir := unpack(t, "format9-b9519aa5-"+kind+".tar.gz")
+			dir := unpack(t, "format9-"+commit+"-"+kind+".tar.gz")
 			ring := open(t, dir)
 			checkFormat9Data(t, dir, ring)
 			if got, err := ring[0].redis("RPUSH medium:list last"); err != nil || got != ":151" {

@@ -13,10 +13,14 @@ import (
 
 // TestFormat9Peers opens the data directories of a peer-to-peer ring of commit b9519aa5. They contain the adoption of
 // --peer-to-peer, unacknowledged losses, conflicts, and records that wait for their replay.
-func TestFormat9Peers(t *testing.T) {
+func TestFormat9Peers(t *testing.T) { testArchivedPeersOf(t, secondOfFormat9) }
+
+func TestFormat9PeersOfThirdRelease(t *testing.T) { testArchivedPeersOf(t, "633a7a39") }
+
+func testArchivedPeersOf(t *testing.T, commit string) {
 	fullTier(t)
 	t.Parallel()
-	dir := unpack(t, "format9-b9519aa5-peers.tar.gz")
+	dir := unpack(t, "format9-"+commit+"-peers.tar.gz")
 	ring := archivedPeers(t, dir)
 	for _, d := range ring {
 		moveTo(t, d.data, ring)

@@ -29,19 +29,50 @@ func TestWriteArchives(t *testing.T) {
 	if *archiveCommit == "" {
 		t.Skip("needs -archive.commit")
 	}
-	run := func(command ...string) {
-		t.Helper()
-		if out, err := exec.Command(command[0], command[1:]...).CombinedOutput(); err != nil {
-			t.Fatalf("%v: %v\n%s", command, err, out)
-		}
+	mustRun(t, "go", "-C", sourceOf(t, *archiveCommit), "build", "-buildvcs=false", "-o", binDir, "./cmd/chord", "./cmd/chordd")
+	t.Run("ring", func(t *testing.T) {
+		dir := writeRingData(t)
+		pack(t, "ring", dir, "0", "1", "2")
+		pack(t, "backup", dir, "bk")
+		pack(t, "snapshot", dir, "ring.snapshot")
+	})
+	t.Run("peers", func(t *testing.T) { pack(t, "peers", writePeerData(t), "0", "1", "2", "conflicts.jsonl") })
+	t.Run("offline", func(t *testing.T) {
+		dir, saved := writeOfflineData(t)
+		pack(t, "offline", dir, "0", "1", "2", "conflicts.jsonl")
+		pack(t, "offline-backup", saved, "bk")
+		pack(t, "offline-snapshot", saved, "ring.snapshot")
+	})
+}
+
+// archivedFormat is the data format that TestWriteArchives expects of the release.
+const archivedFormat = 9
+
+// pack adds an archive to testdata, with some files of dir and its want.jsonl.
+func pack(t *testing.T, kind, dir string, files ...string) {
+	t.Helper()
+	archive := fmt.Sprintf("testdata/format%d-%s-%s.tar.gz", archivedFormat, *archiveCommit, kind)
+	if _, err := os.Stat(archive); err == nil {
+		t.Fatalf("%s exists; delete the release's archives to write them again", archive)
 	}
-	run("go", "-C", sourceOf(t, *archiveCommit), "build", "-buildvcs=false", "-o", binDir, "./cmd/chord", "./cmd/chordd")
-	dir := t.TempDir()
+	mustRun(t, append([]string{"tar", "-czf", archive, "--exclude", "ballast", "-C", dir, "want.jsonl"}, files...)...)
+}
+
+func mustRun(t *testing.T, command ...string) {
+	t.Helper()
+	if out, err := exec.Command(command[0], command[1:]...).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %v\n%s", command, err, out)
+	}
+}
+
+// writeRingData runs an ordinary ring, and kills it during transactions.
+func writeRingData(t *testing.T) (dir string) {
+	dir = t.TempDir()
 	ring := startRedisRing(t, func(i int, d *chordd) {
 		d.listen, d.data = fmt.Sprint("127.0.0.1:", 28300+10*i), filepath.Join(dir, fmt.Sprint(i))
 		d.args = append(d.args, "--vnodes", "2")
 	})
-	waitForFormat(t, ring, 9)
+	waitForFormat(t, ring, archivedFormat)
 	writeOlderData(t, ring[0])
 	// The ring records the time of this snapshot, so the archived snapshot contains such a record too.
 	mustChord(t, ring[0].operate("snapshot", "save", filepath.Join(t.TempDir(), "earlier.snapshot"))...)
@@ -79,23 +110,7 @@ func TestWriteArchives(t *testing.T) {
 	}
 	waitRecovered(t, ring)
 	mustChord(t, ring[0].operate("export", filepath.Join(dir, "want.jsonl"))...)
-
-	format := dataFormat(t, ring[0])
-	pack := func(kind, dir string, files ...string) {
-		t.Helper()
-		archive := fmt.Sprintf("testdata/format%d-%s-%s.tar.gz", format, *archiveCommit, kind)
-		if _, err := os.Stat(archive); err == nil {
-			t.Fatalf("%s exists; delete the release's archives to write them again", archive)
-		}
-		run(append([]string{"tar", "-czf", archive, "--exclude", "ballast", "-C", dir, "want.jsonl"}, files...)...)
-	}
-	for kind, files := range map[string][]string{"ring": {"0", "1", "2"}, "backup": {"bk"}, "snapshot": {"ring.snapshot"}} {
-		pack(kind, dir, files...)
-	}
-	for _, d := range ring {
-		d.kill() // the peers need the same ports
-	}
-	pack("peers", writePeerData(t), "0", "1", "2", "conflicts.jsonl")
+	return dir
 }
 
 func mustRedisIn(t *testing.T, d *chordd, db string, commands ...string) {

@@ -19,12 +19,15 @@ import (
 	"github.com/chordkv/chord/rpc"
 )
 
-// TestUpgradePeersFromLastRelease upgrades a peer-to-peer ring one peer at a time, while clients write and delete. The
-// mixed ring goes through silent peers, handoffs, forced elections and a downgrade. The upgraded ring then turns
-// --work-offline on.
-func TestUpgradePeersFromLastRelease(t *testing.T) {
+func TestUpgradePeersFromLastRelease(t *testing.T) { testUpgradePeers(t, lastRelease) }
+
+func TestUpgradePeersFromSecondOfFormat9(t *testing.T) { testUpgradePeers(t, secondOfFormat9) }
+
+// testUpgradePeers upgrades a peer-to-peer ring one peer at a time, while clients write and delete. The mixed ring goes
+// through silent peers, handoffs, forced elections and a downgrade. The upgraded ring then turns --work-offline on.
+func testUpgradePeers(t *testing.T, commit string) {
 	fullTier(t)
-	was := chorddOf(t, lastRelease)
+	was := chorddOf(t, commit)
 	for _, size := range []int{3, 5} {
 		t.Run(fmt.Sprint(size, " peers"), func(t *testing.T) {
 			t.Parallel()
@@ -50,7 +53,7 @@ func upgradePeers(u *peerUpgrade, was string) {
 	}
 	u.audit(mixed...)
 
-	// That release confirms no replay, so the possible loss stays until it is acknowledged.
+	// Commit b9519aa5 confirms no replay, so a possible loss can stay until it is acknowledged.
 	afterLoss := []string{"mixed", "forced", "set-aside"}
 	for _, survivors := range [][]*chordd{u.ring[:half], u.ring[half+1:]} {
 		u.continueWith(survivors)
@@ -277,7 +280,7 @@ func (u *peerUpgrade) audit(allowed ...string) {
 			export.WriteString(mustChord(u.t, u.ring[i].operate("export", "--set-aside")...))
 		}
 	}
-	u.ledger.audit(u.clients, export.String(), false) // The overwrites of that release leave no history.
+	u.ledger.audit(u.clients, export.String(), false) // The overwrites of commit b9519aa5 leave no history.
 	if u.t.Failed() {
 		u.t.FailNow()
 	}

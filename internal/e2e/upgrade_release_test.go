@@ -12,12 +12,14 @@ import (
 )
 
 // lastRelease is the commit of the most recent release.
-const lastRelease = "b9519aa5"
+const lastRelease = "633a7a39"
 
-// firstOfFormat9 is the commit of the first release with data format 9.
-const firstOfFormat9 = "271a8bd2"
+// These are the commits of the earlier releases with data format 9.
+const firstOfFormat9, secondOfFormat9 = "271a8bd2", "b9519aa5"
 
 func TestUpgradeFromLastRelease(t *testing.T) { testUpgradeWithinFormat9(t, lastRelease) }
+
+func TestUpgradeFromSecondOfFormat9(t *testing.T) { testUpgradeWithinFormat9(t, secondOfFormat9) }
 
 func TestUpgradeFromFirstOfFormat9(t *testing.T) { testUpgradeWithinFormat9(t, firstOfFormat9) }
 
@@ -52,7 +54,7 @@ func testUpgradeWithinFormat9(t *testing.T, commit string) {
 	finish()
 }
 
-// checkMemcachedCounters uses enough keys to meet owners of both builds. Only the current build can stop at 0.
+// checkMemcachedCounters uses enough keys to meet owners of both builds. Owners before 633a7a39 cannot stop at 0.
 func checkMemcachedCounters(t *testing.T, d *chordd) {
 	t.Helper()
 	c, err := dialLines(d.memcached)

@@ -13,6 +13,8 @@ import (
 
 func TestRepairsWithLastRelease(t *testing.T) { testRepairsWith(t, lastRelease, 9) }
 
+func TestRepairsWithSecondOfFormat9(t *testing.T) { testRepairsWith(t, secondOfFormat9, 9) }
+
 func TestRepairsWithFirstOfFormat9(t *testing.T) { testRepairsWith(t, firstOfFormat9, 9) }
 
 func TestRepairsWithFormat8(t *testing.T) { testRepairsWith(t, "ec927ce1", 8) }
