@@ -3,6 +3,7 @@ package resp
 import (
 	"bytes"
 	"context"
+	"errors"
 	"math/rand/v2"
 	"time"
 
@@ -73,27 +74,23 @@ var scriptCommands = []command{
 	},
 }
 
-// compile returns a script from the cache, or compiles and caches it; see lua.LoadIf. An error is the reply.
+// compile returns a script from the cache, or compiles and caches it; see lua.LoadUntil. An error is the reply. An event
+// loop has to compile only if the script was evicted just after takesAsync had found it.
 func (s *session) compile(ctx context.Context, source []byte, pinned bool) (p *lua.Program, isNew bool, err error) {
-	reserved := 0
-	p, err = lua.LoadIf(s.door.scripts, source, pinned, func(bytes int) error {
-		isNew = true
-		if door.Expired(ctx) { // the compiler cannot be interrupted, and a transaction can contain many long scripts
-			return errSlow
-		}
-		err := quota.From(ctx).Take(bytes)
-		if err != nil && !s.pipeline.async { // an event loop gets here only if the script has just been evicted
-			err = quota.Acquire(ctx, bytes)
-		}
-		if err == nil {
-			reserved = bytes
-		}
-		return err
-	})
-	if quota.From(ctx).Return(reserved); err != nil {
+	if p := lua.BySource(s.door.scripts, source, pinned); p != nil {
+		return p, false, nil
+	}
+	if door.Expired(ctx) { // the compiler cannot be interrupted, and a transaction can contain many long scripts
+		return nil, false, errSlow
+	}
+	p, err = lua.LoadUntil(ctx, s.door.scripts, lua.NoDeadline{}, source, pinned)
+	if errors.Is(err, lua.ErrBusy) {
+		return nil, false, errSlow
+	}
+	if err != nil {
 		return nil, false, failureOf(err)
 	}
-	return p, isNew, nil
+	return p, true, nil
 }
 
 func loadScript(ctx context.Context, s *session, args [][]byte) {

@@ -5,4 +5,7 @@
 // before it is compiled, so that concatenations, tables, table writes and closures go through functions that count
 // their memory. The package also has its own standard libraries, because those of gopher-lua have no limits and differ
 // from Lua 5.1.
+//
+// The compiler can be neither interrupted nor limited, so compilations wait for their memory and for a CPU beforehand
+// (compiler.go), and a script that would need too much of either is refused (compilememory.go, compilecost.go).
 package lua

@@ -29,7 +29,7 @@ func TestReusedListsStartFresh(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		*m.spare = run{Context: context.Background(), steps: maxSteps, bytes: maxBytes, timing: timing{deadline: noDeadline{}, scripts: s}}
+		*m.spare = run{Context: context.Background(), code: p.code.Load(), steps: maxSteps, bytes: maxBytes, timing: timing{deadline: NoDeadline{}, scripts: s}}
 		defer m.reset()
 		return string(m.run(m.spare, p, Call{Keys: keys, Args: args, RESP: 2}, nil))
 	}

@@ -118,7 +118,7 @@ func (m *machine) run(r *run, p *Program, c Call, out []byte) (reply []byte) {
 	L := m.state
 	L.SetContext(r)
 	r.machine, r.reply = m, m.replies[:0]
-	r.program, r.keys, r.args, r.writer = p, c.Keys, c.Args, writer{L: L, out: out, resp: c.RESP}
+	r.keys, r.args, r.writer = c.Keys, c.Args, writer{L: L, out: out, resp: c.RESP}
 	L.Push(m.entry)
 	err := L.PCall(0, 0, nil)
 	if err == nil {
@@ -147,8 +147,8 @@ func start(L *lua.LState) int {
 	r.machine.keys.fill(L, r.keys)
 	r.machine.args.fill(L, r.args)
 	main := &r.machine.main
-	main.Proto, main.Env = r.program.proto, L.Env
-	if !r.program.setsGlobals { // it needs no guard against writes, which triples the cost of reading a global
+	main.Proto, main.Env = r.code.proto, L.Env
+	if !r.code.setsGlobals { // it needs no guard against writes, which triples the cost of reading a global
 		main.Env = r.machine.globals
 	}
 	L.Push(main)

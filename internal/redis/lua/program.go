@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"math"
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	lua "github.com/yuin/gopher-lua"
 	"github.com/yuin/gopher-lua/parse"
@@ -31,8 +33,14 @@ type Program struct {
 
 	Source []byte // never nil, and must not be modified
 
+	code atomic.Pointer[code] // nil once the cache has dropped it; a run then compiles Source again
+}
+
+// code is the result of a compilation.
+type code struct {
 	proto       *lua.FunctionProto
 	setsGlobals bool
+	bytes       int // of memory
 }
 
 // Error is a compilation error, worded as in Redis.
@@ -40,14 +48,36 @@ type Error string
 
 func (e Error) Error() string { return string(e) }
 
+const tooLarge = "the script is too large for this server's memory"
+
+// TooLarge reports whether err means that a script is valid as far as is known, but needs a server with more memory.
+func TooLarge(err error) bool {
+	e, _ := errors.AsType[Error](err)
+	return strings.HasPrefix(string(e), tooLarge)
+}
+
+// ErrBusy means that a script's time ran out while it waited for other scripts to be compiled.
+var ErrBusy = errors.New("the server is busy compiling other scripts")
+
 func notCompiled(why any) Error {
 	return Error(fmt.Sprintf("Error compiling script (new function): %v", why))
 }
 
 // Compile compiles the source of a script. It returns an Error if the source is invalid or longer than 256 KiB.
-func Compile(source []byte) (p *Program, err error) {
+func Compile(source []byte) (p *Program, err error) { return compile(source, math.MaxInt) }
+
+// checkLength returns an Error if a source is too long.
+func checkLength(source []byte) error {
 	if len(source) > maxSource {
-		return nil, Error(fmt.Sprintf("the script is too long: %d bytes, the limit is %d", len(source), maxSource))
+		return Error(fmt.Sprintf("the script is too long: %d bytes, the limit is %d", len(source), maxSource))
+	}
+	return nil
+}
+
+// compile is like Compile, but also refuses a script whose compilation would take more than maxBytes of memory.
+func compile(source []byte, maxBytes int) (p *Program, err error) {
+	if err := checkLength(source); err != nil {
+		return nil, err
 	}
 	p = &Program{Sum: sum(source), Source: append([]byte{}, source...)}
 	p.glance(source)
@@ -67,12 +97,19 @@ func Compile(source []byte) (p *Program, err error) {
 	if err != nil {
 		return nil, notCompiled(syntax(err, body))
 	}
-	tree = new(rewriter).block(tree)
-	if p.proto, err = lua.Compile(tree, sourceName); err != nil {
+	var w rewriter
+	tree = w.block(tree)
+	if need := w.compileBytes(len(source)); need > int64(maxBytes) {
+		const format = tooLarge + ": compiling its %d functions would take %d MiB, but the limit is %d MiB"
+		return nil, Error(fmt.Sprintf(format, w.functions, 1+need>>20, maxBytes>>20))
+	}
+	proto, err := lua.Compile(tree, sourceName)
+	if err != nil {
 		return nil, notCompiled(strings.TrimSpace(err.Error()))
 	}
-	link(p.proto)
-	p.setsGlobals = setsGlobals(p.proto)
+	link(proto)
+	size := compact(proto) + len(source) // the source stands for the text of the names and strings
+	p.code.Store(&code{proto: proto, setsGlobals: setsGlobals(proto), bytes: size})
 	return p, nil
 }
 

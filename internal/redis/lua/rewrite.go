@@ -31,6 +31,11 @@ type rewriter struct {
 	depth     int
 	functions int // function expressions seen so far
 	cost      compileCost
+
+	// For compileBytes.
+	nodes    int // statements and expressions
+	closings int // functions that the rewriter has added
+	upvalues int // at most, of all functions together
 }
 
 // helper is the name of one of our functions in a rewritten script: a string constant that none can have by chance.
@@ -113,6 +118,7 @@ func (w *rewriter) block(stmts []ast.Stmt) []ast.Stmt {
 }
 
 func (w *rewriter) enter(node ast.PositionHolder) {
+	w.nodes++
 	if w.depth++; w.depth > maxDepth {
 		panic(tooDeep{node.Line()})
 	}
@@ -125,6 +131,7 @@ func (w *rewriter) stmt(s ast.Stmt) []ast.Stmt {
 		return w.assignment(s)
 	case *ast.LocalAssignStmt:
 		w.cost.locals += len(s.Names)
+		w.nodes += len(s.Names)
 		// Only in "local function f" does the body see f. The parser gives "local f = function" the same tree, except
 		// that it sets no last line.
 		if s.LastLine() != 0 {
@@ -177,6 +184,7 @@ func (w *rewriter) assignment(s *ast.AssignStmt) []ast.Stmt {
 	w.exprs(s.Rhs)
 	for _, target := range s.Lhs {
 		w.cost.count(target)
+		w.nodes++
 		if field, ok := target.(*ast.AttrGetExpr); ok {
 			field.Object, field.Key = single(w.expr(field.Object)), single(w.expr(field.Key))
 		}
@@ -247,11 +255,14 @@ func (w *rewriter) exprs(list []ast.Expr) {
 
 func (w *rewriter) function(f *ast.FunctionExpr) {
 	w.functions++
-	outer := w.cost
+	outer, before := w.cost, w.nodes
+	w.nodes += len(f.ParList.Names)
 	w.cost.constants = nil
 	w.cost.locals += len(f.ParList.Names)
 	f.Stmts = w.block(f.Stmts)
 	w.cost.constants, w.cost.locals = outer.constants, outer.locals
+	// Each enclosing statement may be a numeric for, whose variable is not among the locals.
+	w.upvalues += min(w.nodes-before, outer.locals+w.depth)
 }
 
 // expr returns what an expression becomes.
@@ -312,6 +323,9 @@ func constantIndex(key *ast.NumberExpr) int {
 // maxItems is the number of list items in a table constructor beyond which the compiler's instructions are wrong.
 const maxItems = 511 * 50
 
+// tableNodes is what the call that table adds counts in compileBytes.
+const tableNodes = 3
+
 // table counts the memory of a table before it is built.
 //
 // The compiler stores list items in groups of lua.FieldsPerFlush. If a field or a call directly follows a full group,
@@ -319,6 +333,7 @@ const maxItems = 511 * 50
 // item, and extend stores the results of a final call.
 func (w *rewriter) table(e *ast.TableExpr) ast.Expr {
 	line := e.Line()
+	w.nodes += tableNodes
 	reserved := &ast.Field{Key: at(line, &ast.StringExpr{})}
 	fields, items := []*ast.Field{reserved}, 0
 	var rest ast.Expr

@@ -7,12 +7,16 @@ import (
 	"github.com/yuin/gopher-lua/ast"
 )
 
+// loopNodes is what the blocks, hidden variables and added statements of a loop count in compileBytes.
+const loopNodes = 4
+
 // loop rewrites a loop statement.
 //
 // The compiler shortens a jump to a jump, and computes a wrong target if the second jump comes earlier in the code. So
 // the first instruction of a loop must never be a jump, which a constant condition or a break compiles to.
 func (w *rewriter) loop(s ast.Stmt) ast.Stmt {
 	line, functions := s.Line(), w.functions
+	w.nodes += loopNodes
 	body := func(stmts []ast.Stmt) []ast.Stmt {
 		noJump := do(line, at(line, &ast.LocalAssignStmt{Names: []string{"(start)"}}))
 		return slices.Insert(w.block(stmts), 0, noJump)
@@ -41,6 +45,7 @@ func (w *rewriter) loop(s ast.Stmt) ast.Stmt {
 		s.Stmts = body(s.Stmts)
 	}
 	if w.functions > functions {
+		w.closings++
 		return closing(s)
 	}
 	return s

@@ -41,7 +41,7 @@ type run struct {
 
 	timing
 
-	program    *Program
+	code       *code
 	keys, args [][]byte
 	writer     writer // of the script's reply
 

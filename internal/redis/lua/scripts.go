@@ -11,7 +11,8 @@ import (
 	"time"
 )
 
-// Limits of the script cache.
+// Limits of the script cache. Compiled code has a limit of its own, beyond which the cache keeps only the sources of
+// the least recently used scripts, so that EVALSHA still finds them.
 const (
 	maxScripts = 1000
 	maxSources = 4 << 20 // total bytes of source
@@ -24,6 +25,9 @@ const (
 	machineBytes = 100 << 10
 )
 
+// largeCode is the size above which a run reserves the memory of its code, because the cache may drop it meanwhile.
+const largeCode = 128 << 10
+
 // Scripts caches compiled scripts and runs them. At most one script per CPU executes at a time, so that scripts cannot
 // starve the rest of the server. Long scripts take turns with the others.
 // It is safe for concurrent use.
@@ -32,11 +36,13 @@ type Scripts struct {
 	idle         sync.Pool     // of *machine; each script that waits for a key holds one
 	started      atomic.Int64  // scripts that hold a machine
 	steps, bytes int           // for each run
+	compiler     atomic.Pointer[compiler]
 
 	mu       sync.Mutex
 	programs map[string]*known // by SHA-1
 	bySource map[string]*known // the same scripts, so that EVAL need not compute the SHA-1
 	sources  int               // bytes
+	compiled int               // bytes of code
 	uses     uint64
 }
 
@@ -48,52 +54,99 @@ type known struct {
 
 // New returns an empty Scripts.
 func New() *Scripts {
-	return &Scripts{
+	s := &Scripts{
 		running: make(chan struct{}, runtime.GOMAXPROCS(0)), idle: sync.Pool{New: func() any { return newMachine() }},
 		steps: maxSteps, bytes: maxBytes, programs: map[string]*known{}, bySource: map[string]*known{},
 	}
+	SetBudget(s, defaultReads)
+	return s
 }
 
 // Load compiles and caches a script for SCRIPT LOAD. The client may never send the source again, so a full cache evicts
 // such a script only after all scripts that LoadOnce has cached.
-func (s *Scripts) Load(source []byte) (*Program, error) { return LoadIf(s, source, true, nil) }
+func (s *Scripts) Load(source []byte) (*Program, error) {
+	return LoadUntil(context.Background(), s, NoDeadline{}, source, true)
+}
 
 // LoadOnce compiles and caches a script for EVAL. A full cache evicts the least recently used of these scripts first,
 // because their clients send the source again.
-func (s *Scripts) LoadOnce(source []byte) (*Program, error) { return LoadIf(s, source, false, nil) }
+func (s *Scripts) LoadOnce(source []byte) (*Program, error) {
+	return LoadUntil(context.Background(), s, NoDeadline{}, source, false)
+}
 
-// LoadIf is s.Load if pinned is set, and s.LoadOnce otherwise. Before it compiles a script, it passes the memory that
-// this needs to admit, which may be nil, and returns admit's error. It is not a method, because Scripts is public API.
-func LoadIf(s *Scripts, source []byte, pinned bool, admit func(bytes int) error) (*Program, error) {
-	p := s.findSource(source)
-	if p != nil && !pinned {
+// LoadUntil is s.Load if pinned is set, and s.LoadOnce otherwise. It fails with ErrBusy if ctx ends or the deadline
+// passes while it waits for other compilations. It is not a method, because Scripts is public API.
+func LoadUntil(ctx context.Context, s *Scripts, deadline Deadline, source []byte, pinned bool) (*Program, error) {
+	if p := BySource(s, source, pinned); p != nil {
 		return p, nil
 	}
-	if p == nil && admit != nil && len(source) <= maxSource {
-		if err := admit(compiledBytes * len(source)); err != nil {
-			return nil, err
+	p, _, err := s.compile(ctx, deadline, source, pinned)
+	return p, err
+}
+
+// compile waits for the compiler, and returns the cached script with the given source, and its code.
+func (s *Scripts) compile(ctx context.Context, deadline Deadline, source []byte, pinned bool) (*Program, *code, error) {
+	if err := checkLength(source); err != nil {
+		return nil, nil, err
+	}
+	compiler := s.compiler.Load()
+	done, err := compiler.admit(ctx, deadline, source)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer done()
+	if p := BySource(s, source, pinned); p != nil { // many clients often send the same new script together
+		if compiled := p.code.Load(); compiled != nil {
+			return p, compiled, nil
 		}
 	}
-	if p == nil {
-		var err error
-		if p, err = Compile(source); err != nil {
-			return nil, err
-		}
+	p, err := compile(source, compiler.maxBytes)
+	if err != nil {
+		return nil, nil, err
 	}
+	compiled := p.code.Swap(nil)
+	return s.add(p, compiled, pinned), compiled, nil
+}
+
+// add caches a script and its code, and returns the cached script, which may be an earlier one with the same source.
+func (s *Scripts) add(p *Program, compiled *code, pinned bool) *Program {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if k, ok := s.programs[p.Sum]; ok {
-		k.pinned = k.pinned || pinned
-		return p, nil
+	k := s.programs[p.Sum]
+	if k == nil {
+		k = &known{Program: p}
+		s.programs[p.Sum], s.bySource[string(p.Source)] = k, k
+		s.sources += len(p.Source)
 	}
-	s.uses++
-	k := &known{p, s.uses, pinned}
-	s.programs[p.Sum], s.bySource[string(p.Source)] = k, k
-	s.sources += len(p.Source)
+	k.pinned = k.pinned || pinned
+	s.dropCode(k)
 	for len(s.programs) > maxScripts || s.sources > maxSources {
 		s.evict(p.Sum)
 	}
-	return p, nil
+	for limit := s.compiler.Load().cacheBytes; s.compiled > 0 && s.compiled+compiled.bytes > limit; {
+		s.dropCode(s.oldestCompiled())
+	}
+	k.code.Store(compiled)
+	s.compiled += compiled.bytes
+	return s.use(k)
+}
+
+// oldestCompiled returns the least recently used script that has code. The caller holds the lock.
+func (s *Scripts) oldestCompiled() (oldest *known) {
+	for _, k := range s.programs {
+		if k.code.Load() != nil && (oldest == nil || k.used < oldest.used) {
+			oldest = k
+		}
+	}
+	return oldest
+}
+
+// dropCode frees the code of a script, even if a pipeline or a transaction still refers to the script. The caller holds
+// the lock.
+func (s *Scripts) dropCode(k *known) {
+	if dropped := k.code.Swap(nil); dropped != nil {
+		s.compiled -= dropped.bytes
+	}
 }
 
 // evict removes one script, but not the one that was just added: EVALSHA often follows EVAL.
@@ -104,6 +157,7 @@ func (s *Scripts) evict(added string) {
 			victim = k
 		}
 	}
+	s.dropCode(victim)
 	s.sources -= len(victim.Source)
 	delete(s.programs, victim.Sum)
 	delete(s.bySource, string(victim.Source))
@@ -136,14 +190,18 @@ func ByDigest(s *Scripts, digest []byte) *Program {
 	return s.use(s.programs[string(lower[:])])
 }
 
-// Cached reports whether s has compiled the script with the given source.
-func Cached(s *Scripts, source []byte) bool { return s.findSource(source) != nil }
+// Cached reports whether s has the script with the given source.
+func Cached(s *Scripts, source []byte) bool { return BySource(s, source, false) != nil }
 
-// findSource returns the cached script with the given source, or nil.
-func (s *Scripts) findSource(source []byte) *Program {
+// BySource returns the cached script with the given source, or nil. If pin is set, it also pins the script.
+func BySource(s *Scripts, source []byte, pin bool) *Program {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.use(s.bySource[string(source)])
+	k := s.bySource[string(source)]
+	if k != nil && pin {
+		k.pinned = true
+	}
+	return s.use(k)
 }
 
 // use marks a script as recently used and returns it. k may be nil. The caller holds the lock.
@@ -160,6 +218,9 @@ func (s *Scripts) use(k *known) *Program {
 func (s *Scripts) Flush() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	for _, k := range s.programs {
+		s.dropCode(k)
+	}
 	clear(s.programs)
 	clear(s.bySource)
 	s.sources = 0
@@ -175,9 +236,11 @@ type Deadline interface {
 	TimeLeft() time.Duration
 }
 
-type noDeadline struct{}
+// NoDeadline is the Deadline of a caller that only its context limits.
+type NoDeadline struct{}
 
-func (noDeadline) TimeLeft() time.Duration { return Forever }
+// TimeLeft implements Deadline.
+func (NoDeadline) TimeLeft() time.Duration { return Forever }
 
 // Forever is the time that is left to a script without a deadline.
 const Forever = time.Duration(math.MaxInt64)
@@ -198,12 +261,22 @@ type Call struct {
 func (s *Scripts) Run(ctx context.Context, out []byte, p *Program, c Call) (reply []byte, ended bool) {
 	command := c.Command
 	c.Command = func(out []byte, resp int, args [][]byte) []byte { return command(out, resp, slices.Clone(args)) }
-	return RunUntil(ctx, s, noDeadline{}, out, p, c)
+	return RunUntil(ctx, s, NoDeadline{}, out, p, c)
 }
 
 // RunUntil is s.Run, but also stops the program at a deadline, however the program spends its time. Call.Command
 // may keep each argument, but not the slice of arguments, which RunUntil reuses.
 func RunUntil(ctx context.Context, s *Scripts, deadline Deadline, out []byte, p *Program, c Call) (reply []byte, ended bool) {
+	compiled := p.code.Load()
+	if compiled == nil {
+		var err error
+		if _, compiled, err = s.compile(ctx, deadline, p.Source, false); err != nil {
+			return fmt.Appendf(out, "-ERR %v\r\n", err), false
+		}
+	}
+	if compiled.bytes > largeCode && c.Reserve != nil && c.Reserve(compiled.bytes) != nil {
+		return fmt.Appendf(out, "-ERR %v\r\n", errMemory), false
+	}
 	if acquired := s.acquire(ctx, deadline); !acquired {
 		return fmt.Appendf(out, "-ERR %v\r\n", errTime), false
 	}
@@ -216,7 +289,7 @@ func RunUntil(ctx context.Context, s *Scripts, deadline Deadline, out []byte, p 
 	r := m.spare
 	*r = run{
 		Context: ctx, steps: s.steps, limit: s.steps, bytes: s.bytes, command: c.Command, reserve: c.Reserve, stop: c.Stop,
-		timing: timing{deadline: deadline, scripts: s}, resp: 2, random: seeded(c.Seed),
+		timing: timing{deadline: deadline, scripts: s}, code: compiled, resp: 2, random: seeded(c.Seed),
 	}
 	if len(p.Source) > untimedBytes {
 		r.checkDeadline()

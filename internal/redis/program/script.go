@@ -10,6 +10,7 @@ import (
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/internal/redis/lua"
+	"github.com/chordkv/chord/internal/redis/quota"
 )
 
 // script is the state of the script that a batch is running.
@@ -54,8 +55,13 @@ func (b *batch) findScript(s *Step) (*lua.Program, error) {
 	if s.Source == nil {
 		return nil, &failure{ErrNoSource, ErrNoSource.Error()}
 	}
-	p, err := b.cfg.Scripts.LoadOnce(s.Source)
-	if err != nil { // the sender has compiled the same source, so it must run a different release
+	p, err := lua.LoadUntil(b.ctx, b.cfg.Scripts, b, s.Source, false)
+	switch {
+	case errors.Is(err, lua.ErrBusy):
+		return nil, &failure{ErrTooSlow, err.Error()}
+	case lua.TooLarge(err): // the sender has more memory
+		return nil, &failure{quota.ErrTooLarge, err.Error()}
+	case err != nil: // the sender has compiled the same source, so it must run a different release
 		return nil, &failure{ErrMalformed, err.Error()}
 	}
 	return p, nil
