@@ -11,7 +11,8 @@ import (
 type heavyLoad struct {
 	protocol string
 	request  driver
-	depth    int // how many requests a connection starts together; 0 means one
+	depth    int  // how many requests a connection starts together; 0 means one
+	upload   bool // each request is a write of a large value
 
 	setup  driver // a Redis request that creates the keys with one number; may be nil
 	setups int
@@ -47,6 +48,15 @@ func (l heavyLoad) runBesideLight(ctx context.Context, r *ring, apply func(conte
 	if err != nil {
 		return res, err
 	}
+	// Without this, the clients would wait for a server that has been killed.
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() {
+		defer cancel()
+		for ctx.Err() == nil && r.running() == nil {
+			sleep(ctx, 100*time.Millisecond)
+		}
+	}()
 	redisAddrs := r.addrs(draw{protocol: "redis"})
 	if l.companion != nil {
 		companions := newCrowd(ctx, l.companion, redisAddrs, len(redisAddrs))
@@ -63,17 +73,8 @@ func (l heavyLoad) runBesideLight(ctx context.Context, r *ring, apply func(conte
 		return res, errors.Join(err, stopErr)
 	}
 
-	// Without this, the heavy clients would wait for a server that has been killed.
-	loadCtx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	go func() {
-		defer cancel()
-		for loadCtx.Err() == nil && r.running() == nil {
-			sleep(loadCtx, 100*time.Millisecond)
-		}
-	}()
 	var loadErr, redisErr, memcachedErr error
-	res.heavy, loadErr = apply(loadCtx)
+	res.heavy, loadErr = apply(ctx)
 	res.memcached, memcachedErr = stopMemcached()
 	res.redis, redisErr = stopRedis()
 	if err := r.running(); err != nil {
@@ -85,7 +86,7 @@ func (l heavyLoad) runBesideLight(ctx context.Context, r *ring, apply func(conte
 		res.takeovers = after - before
 		res.memoryMiB, err = r.peakMiB()
 	}
-	return res, errors.Join(loadErr, redisErr, memcachedErr, err)
+	return res, errors.Join(r.running(), loadErr, redisErr, memcachedErr, err)
 }
 
 // judgeLight returns the floors that the light clients miss.

@@ -4,6 +4,10 @@
 //	overload -bin DIR -command set -depth 1000 -connections 200 -shape waiting
 //	overload -bin DIR -check                # every command, at a low load
 //	overload -bin DIR -plot overload.svg    # successful against offered load, beside Valkey
+//	overload -bin DIR -scenario all -seed 7 # bulk commands, bursts with deadlines, and memory limits
+//	overload -bin DIR -scenario deadline/go/long -count 30000 -connections 1 -deadline 5s
+//
+// # Random draws
 //
 // Each draw starts three servers on disk with default settings, measures the peak rate of a workload, and then applies
 // load in one of three shapes:
@@ -25,6 +29,31 @@
 //
 // In every draw, no server may crash or exceed its memory, a join or snapshot must succeed, and the ring must serve
 // requests within 30 s after the load. A command that takes a tenth of its timeout on an idle ring is skipped.
+//
+// # Scenarios
+//
+// The flag -scenario selects scenarios by their name or by its first parts, and runs each once. The seed decides their
+// order and their dimensions, unless -count, -connections or -deadline fixes those. Consecutive scenarios share a ring
+// until one fails, so the printed flags replay a draw on a new ring, and the seed replays the whole run.
+//
+// A scenario of the kind bulk sends commands that are each a lot of work, such as an MSET of thousands of keys, for the
+// time of -duration. Each server also has a light Redis client, which must get no error, and a light memcached client.
+// At least nine in ten memcached writes must succeed, and so must some heavy request. There must be no takeover, and no
+// server may exceed its memory.
+//
+// A scenario of the kind deadline sends one burst of small writes to an idle ring, first with a deadline of 90 s and
+// then with the drawn one. No write may fail. A burst fits if the first one takes less than a third of the drawn
+// deadline, and it shrinks until it does, unless -count is set. For Redis and memcached, the deadline is the servers'
+// timeout, so the second burst gets its own ring. For gRPC and Go, each write in flight has its own goroutine.
+//
+// A scenario of the kind memory runs each server in a cgroup of 256 MiB or 1 GiB. It sends one server more than that
+// server could hold at once: the largest allowed values and oversized ones in every protocol, watches, scripts, or short
+// commands on large values. No server may be killed, and the light clients have the same floors as beside bulk commands.
+// Oversized requests must be refused. Valid ones must succeed or be refused for load, without any effect, and at least
+// one must succeed. A memcached write may also time out if it takes a tenth of its timeout on an idle ring. Uploads that
+// still wait after 6 s are abandoned. These scenarios need root, and fail if they cannot limit the memory.
+//
+// # Versions and exit codes
 //
 // The Go client is compiled into this program, so -bin does not select its version.
 //

@@ -9,7 +9,10 @@ import (
 	"time"
 )
 
-const memcachedSet = "set KEY 0 0 SIZE|VALUE"
+const (
+	memcachedSet     = "set KEY 0 0 SIZE|VALUE"
+	memcachedTimeout = 400 * time.Millisecond
+)
 
 // memcachedCases has the request for each command. A semicolon separates commands, and a bar separates lines.
 var memcachedCases = map[string]string{
@@ -37,7 +40,7 @@ func memcachedWorkload(d draw, data dataset) workload {
 	if d.command == "incr" || d.command == "decr" || d.command == "ma" {
 		data.value = "1000000"
 	}
-	w := workload{timeout: 400 * time.Millisecond}
+	w := workload{timeout: memcachedTimeout}
 	request := memcachedCases[d.command]
 	if strings.HasPrefix(request, memcachedSet) {
 		data.keys *= unloadedSpread

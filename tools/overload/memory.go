@@ -19,7 +19,8 @@ import (
 type validity int
 
 const (
-	valid     validity = iota // serve them, or refuse some as overloaded
+	valid     validity = iota // serve them, or refuse some for load
+	slow                      // the same, but they may also time out; see errSlow
 	oversized                 // refuse them all
 	doubtful                  // either, because no documented limit says whether they fit
 )
@@ -29,6 +30,8 @@ const (
 
 	// A load that is refused at once still runs this long beside the light clients, whose floors need some requests.
 	shortestMemoryLoad = time.Second
+	// Uploads wait for memory without a timeout. Every default timeout has passed after this time.
+	longestUpload = 6 * time.Second
 )
 
 // memoryScenarios send more at once than a server could hold. largest is the limit for values that docs/limits.md
@@ -48,7 +51,7 @@ func memoryScenarios(limitMiB, largest int) (list []scenario) {
 	filling := []int{limit / largest, limit / largest * 9 / 8}
 	for _, protocol := range protocols {
 		add("set/"+protocol, 3, valid, []int{largest}, filling, func(d dimensions) heavyLoad {
-			return heavyLoad{protocol: protocol, request: largeDriver(protocol, "set", largeData(d.count, d.connections))}
+			return heavyLoad{protocol: protocol, request: largeDriver(protocol, "set", largeData(d.count, d.connections)), upload: true}
 		})
 		add("get/"+protocol, 3, valid, []int{largest}, filling, func(d dimensions) heavyLoad {
 			data := largeData(d.count, largeKeys)
@@ -159,10 +162,27 @@ func runMemory(ctx context.Context, r *ring, l heavyLoad, connections int, v val
 	if err := l.createKeys(ctx, r); err != nil {
 		return "", errors.Join(r.running(), err)
 	}
+	addrs := r.addrs(draw{protocol: l.protocol})[:1]
+	if l.upload && l.protocol == "memcached" { // the other protocols have ten times the timeout
+		err := checkIdle(ctx, workload{request: l.request, addrs: addrs, timeout: memcachedTimeout})
+		if errors.Is(err, errSlow) {
+			v = slow
+		} else if err != nil {
+			return "", err
+		}
+	}
 	res, err := l.runBesideLight(ctx, r, func(ctx context.Context) (tally, error) {
-		heavy := newCrowd(ctx, l.request, r.addrs(draw{protocol: l.protocol})[:1], connections)
+		heavy := newCrowd(ctx, l.request, addrs, connections)
 		for range connections {
 			heavy.offer(max(1, l.depth))
+		}
+		if l.upload {
+			wait, cancel := context.WithTimeout(ctx, longestUpload)
+			defer cancel()
+			_ = heavy.drain(wait) // the uploads that still wait are abandoned
+			outcomes := heavy.close()
+			sleep(ctx, shortestMemoryLoad)
+			return outcomes, nil
 		}
 		sleep(ctx, shortestMemoryLoad)
 		err := heavy.drain(ctx)
@@ -185,7 +205,11 @@ func (v validity) judge(t tally) error {
 	case doubtful:
 		return require(t.counts[unknown]+t.counts[disconnected] == 0, "%d requests were neither served nor refused", t.counts[unknown]+t.counts[disconnected])
 	}
-	unexpected := t.errors() - t.counts[overloaded]
+	// Redis closes the connection of a large command that it refuses as busy.
+	unexpected := t.counts[other] + max(0, t.counts[disconnected]-t.counts[busy])
+	if v == valid {
+		unexpected += t.counts[unknown]
+	}
 	return errors.Join(
 		require(unexpected == 0, "%d errors that are not refusals", unexpected),
 		require(t.counts[succeeded] > 0, "no heavy request has succeeded"))

@@ -25,6 +25,7 @@ func TestRepliesAreClassified(t *testing.T) {
 		{readMemcached, "VALUE k 0 5 77|ERROR|END|", succeeded},
 		{readMemcached, "VA 5|ERROR|", succeeded},
 		{readMemcached, "SERVER_ERROR overloaded|", overloaded},
+		{readMemcached, "SERVER_ERROR try again, nothing applied|", busy},
 		{readMemcached, "SERVER_ERROR outcome unknown|", unknown},
 	} {
 		in := bufio.NewReader(strings.NewReader(strings.ReplaceAll(test.reply, "|", "\r\n")))
@@ -48,6 +49,7 @@ func TestEachFloorCanBeMissed(t *testing.T) {
 		"memory":       func(r *result) { r.memoryMiB++ },
 		"takeover":     func(r *result) { r.takeovers++ },
 		"unknown":      func(r *result) { r.heavy.counts[unknown]++ },
+		"busy":         func(r *result) { r.heavy.counts[busy]++ },
 		"disconnected": func(r *result) { r.heavy.counts[disconnected]++ },
 		"light":        func(r *result) { r.light.counts[overloaded]++ },
 	} {

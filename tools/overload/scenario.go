@@ -72,10 +72,14 @@ func drawScenarios(list []scenario, seed uint64, fixed dimensions) (draws []scen
 	return draws
 }
 
+func (o *options) scenarioDraws() []scenarioDraw {
+	return drawScenarios(selectScenarios(o.scenario), o.seed, dimensions{o.count, o.fixed.connections, o.deadline})
+}
+
 // runScenarios keeps a ring until a draw needs a different one. It also replaces the ring after a failure, so that one
 // fault does not fail the later draws.
 func runScenarios(ctx context.Context, o *options) error {
-	draws := drawScenarios(selectScenarios(o.scenario), o.seed, dimensions{o.count, o.fixed.connections, o.deadline})
+	draws := o.scenarioDraws()
 	var problems []error
 	for next := 0; next < len(draws) && ctx.Err() == nil; {
 		first, began := next, time.Now()

@@ -18,13 +18,14 @@ type kind int
 const (
 	succeeded    kind = iota
 	overloaded        // a definite refusal
+	busy              // a definite refusal for lack of memory or time, which only the memory scenarios accept
 	unknown           // the request may have taken effect
 	disconnected      // the connection broke before the reply
 	other
 	kinds
 )
 
-var kindNames = [kinds]string{"ok", "overloaded", "unknown", "disconnected", "other"}
+var kindNames = [kinds]string{"ok", "overloaded", "busy", "unknown", "disconnected", "other"}
 
 // An outcome is the result of a request. The zero value is a success.
 type outcome struct {
@@ -48,6 +49,9 @@ func failure(text string) outcome {
 		return outcome{unknown, text}
 	case strings.Contains(text, "overloaded"):
 		return outcome{overloaded, text}
+	case strings.Contains(text, "is in use by other clients"), strings.Contains(text, "try again, nothing applied"),
+		strings.Contains(text, "out of memory writing get response"):
+		return outcome{busy, text}
 	}
 	return outcome{other, text}
 }
