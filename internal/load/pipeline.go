@@ -14,7 +14,7 @@ type Verdict uint8
 const (
 	Execute  Verdict = iota
 	Postpone         // end the run before the command, which stays in the input
-	Refuse           // reply with ErrOverloaded
+	Refuse           // reply with the error of Pipeline.Reason
 )
 
 // TimeSlice is how long a connection may execute commands without a cost before it yields to other work.
@@ -30,6 +30,11 @@ type Pipeline struct {
 	Client Client
 	Exempt bool // the run has timed out, so the commands that get a reply fail without any cost
 	Held   bool // the client may be gone, so its writes must wait; see AdmitWrite
+	// Drains is set by a session whose writes without a reply run even after the timeout of their run. Its connection
+	// then serves all input, however long ago the client has left.
+	Drains bool
+
+	order
 
 	ticket   Ticket
 	spent    Cost // of the ticket's room
@@ -51,13 +56,16 @@ func (p *Pipeline) Admit(cost Cost, awaited bool) Verdict {
 	if p == nil {
 		return Execute
 	}
+	if p.backdated && (!awaited || p.age == Overdue) {
+		return p.redate()
+	}
 	p.postponed, p.holding = 0, false
 	if cost == 0 && !p.refused || p.Exempt && awaited {
 		return Execute
 	}
 	p.awaited = awaited
 	if p.refused {
-		p.refused = false
+		p.refused, p.reason = false, ErrOverloaded
 		return Refuse
 	}
 	ok := true
@@ -75,14 +83,25 @@ func (p *Pipeline) Admit(cost Cost, awaited bool) Verdict {
 	return Execute
 }
 
-// AdmitWrite is Admit for a command that can change keys. While Held is set, it postpones a command that gets a reply,
-// even if there is room or the command has no cost.
+// AdmitWrite is Admit for a command that can change keys. If the command gets a reply, AdmitWrite may refuse it to keep
+// the order of the writes (order.go), and postpones it while Held is set. That happens even if there is room or the
+// command has no cost.
 func (p *Pipeline) AdmitWrite(cost Cost, awaited bool) Verdict {
-	if p == nil || !p.Held || !awaited || p.Exempt || p.refused {
+	if p == nil || !awaited {
 		return p.Admit(cost, awaited)
 	}
-	p.postponed, p.awaited, p.holding = max(cost, Write), true, true
-	return Postpone
+	if verdict := p.checkOrder(); verdict != Execute {
+		return verdict
+	}
+	if p.Held && !p.Exempt && !p.refused {
+		p.postponed, p.awaited, p.holding = max(cost, Write), true, true
+		return Postpone
+	}
+	verdict := p.Admit(cost, awaited)
+	if verdict == Refuse {
+		p.Stop(ErrOverloaded)
+	}
+	return verdict
 }
 
 // Holding reports whether the next command has been postponed because of Held.
@@ -109,10 +128,10 @@ func (p *Pipeline) Charge(d time.Duration) {
 	}
 }
 
-// MustYield reports whether the next run needs no room but may take milliseconds. An Exempt run fails up to a thousand
-// commands, and a connection that has been charged a TimeSlice probably has more commands without a cost.
+// MustYield reports whether the next run needs no room but may take milliseconds. An Exempt or stopped run fails up to a
+// thousand commands, and a connection that has been charged a TimeSlice probably has more commands without a cost.
 func (p *Pipeline) MustYield() bool {
-	return p.Exempt || p.unadmitted >= TimeSlice && p.ticket.room == 0
+	return p.Exempt || (p.stopped != nil || p.unadmitted >= TimeSlice) && p.ticket.room == 0
 }
 
 // Yield precedes a run that needs no room, such as one for which MustYield is true. If hundreds of those runs were

@@ -9,7 +9,8 @@ import (
 // Each run of a pipeline gets a new deadline, so a pipeline can take minutes. If its connection breaks meanwhile, the
 // client may reconnect, wait for one timeout, and write the same keys again. The rest of the old pipeline must not
 // overwrite them. If the client is gone, the timeout therefore runs from its last sign of life, and the connection then
-// closes. Until then it serves its input, because a client may send commands without waiting for the replies.
+// closes. Until then it serves its input, because a client may send commands without waiting for the replies. A connection that
+// drains (see load.Pipeline) stays open instead, and gets new timeouts again if the client returns.
 //
 // The end of the input proves nothing, because the client may have closed only its sending side. The replies show the
 // difference: a closed socket answers them with a reset, and behind a partition, nothing acknowledges them.
@@ -32,6 +33,11 @@ func (c *conn) checkClient(needed bool) {
 		return
 	}
 	now, failed := time.Now(), c.replies.failed()
+	if c.abandoned && c.admission.Drains && !failed {
+		if peer := rawio.PeerOf(c.descriptor()); !peer.Reset && peer.Acked > c.acked { // a partition has healed
+			c.abandoned, c.heard = false, now
+		}
+	}
 	silence := maxSilence
 	if c.throttled { // the wait for admission needs the rest
 		silence /= 4
@@ -41,7 +47,7 @@ func (c *conn) checkClient(needed bool) {
 	}
 	peer := rawio.PeerOf(c.descriptor())
 	doubted := c.doubted
-	c.doubted = false
+	c.doubted, c.acked = false, peer.Acked
 	if !doubted { // a closed socket that has unsent commands keeps sending packets until it receives a reply
 		c.heard = now.Add(-peer.Silence)
 	}
@@ -60,7 +66,10 @@ func (c *conn) checkClient(needed bool) {
 
 // outlivedClient reports whether the client is gone and its last timeout has passed. The connection must then close,
 // even without any input left. If a partition healed, it would give all new commands a deadline in the past.
-func (c *conn) outlivedClient() bool { return c.abandoned && Expired(c.latest.ctx) }
+func (c *conn) outlivedClient() bool {
+	timeouts := &c.server.timeouts // the run's own deadline may be earlier; see late.go
+	return c.abandoned && !c.admission.Drains && time.Since(c.heard) >= timeouts.Timeout-timeouts.Slack
+}
 
 // awaitAck reports whether the client acknowledges so many bytes within the timeout. Other packets do not count: when a
 // partition heals, the first one may announce that the client closed the connection long ago.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/chordkv/chord/internal/load"
 	"github.com/chordkv/chord/internal/redis/quota"
+	"github.com/chordkv/chord/rpc/internal/rawio"
 )
 
 const (
@@ -52,6 +53,9 @@ type conn struct {
 	heard     time.Time // when the client was last known to be connected; see checkClient
 	abandoned bool      // the client is gone
 	doubted   bool      // the client has waited for so long that only an acknowledged reply shows that it is there
+	acked     uint64    // bytes that the client had acknowledged at the last check
+
+	late lateInput
 
 	admission load.Pipeline
 	delayed   time.Time // when a command last had to wait for admission
@@ -134,6 +138,7 @@ func (c *conn) serve() {
 			c.extendInput()
 		}
 		closes := c.work()
+		c.admission.EndInput()
 		switch {
 		case closes, c.dismissed.Load(), c.stop.Load() && time.Since(c.latest.began) < lingerTimeout:
 			c.leave()
@@ -190,6 +195,7 @@ func (c *conn) endRun(taken int) (replies *buffer) {
 	if run.Wait == nil {
 		c.admission.End()
 	}
+	c.late.shown, c.late.size = c.late.consumed+int64(len(c.runInput())), 0
 	c.latest.run, c.latest.out, c.admission.Exempt = Run{}, nil, false
 	out.ended = c.account.Settle(cap(out.bytes))
 	c.drop(taken)
@@ -211,6 +217,9 @@ func (c *conn) SendReplies(out []byte, answered bool) (ctx context.Context, open
 	if answered && !timedOut { // as between runs; see work
 		c.checkClient(c.latest.run.NeedsClient)
 		c.renewDeadline(time.Now())
+		if c.admission.Backdated() && !c.answeredInTime(c.late.current, rawio.PeerOf(c.descriptor())) {
+			c.backdate()
+		}
 	}
 	return c.latest.ctx, open && !c.dismissed.Load()
 }
@@ -230,38 +239,68 @@ func (c *conn) work() (closes bool) {
 			if n := len(c.waiting()); n == 0 || n < c.need {
 				return c.outlivedClient()
 			}
-			if ready := c.ready(); !ready || c.dismissed.Load() {
+			if open := c.prepareRun(renew); !open {
 				return true
 			}
-			if renew {
-				c.awaitTurn()
-			} else if postponed, awaited := c.admission.Postponed(); postponed && !awaited { // it may have its own timeout
-				c.awaitTurnWithoutReply()
-			}
-			if c.outlivedClient() || c.dismissed.Load() {
-				return true
-			}
-			c.admission.Exempt = !renew
-			c.beginRun()
 		}
 		if c.admission.MustYield() { // the deadline is already running, because the client may give up during this wait
 			c.admission.Yield()
 		}
-		in := c.waiting()
+		in, buffered := c.runInput(), len(c.waiting())
 		taken := c.session.Serve(c.latest.ctx, in, &c.latest.run)
 		run := c.latest.run
 		// Each run has its own deadline until one times out. The rest of the input then fails, because the client may
 		// have given up and sent it again. Commands with their own timeout are expected to take longer.
-		renew = taken == len(in) || !Expired(c.latest.ctx) || run.Wait != nil || run.OwnTimeout && !c.stop.Load()
+		renew = taken == buffered || !Expired(c.latest.ctx) || run.Wait != nil || run.OwnTimeout && !c.stop.Load()
+		if !renew && c.admission.Backdated() { // the writes without a reply have not had their timeout yet
+			renew = true
+			if taken > 0 {
+				c.admission.Stop(load.ErrLate)
+			}
+		}
 		c.replies.send(c.endRun(taken))
 		c.replied(run.Wait == nil)
+		if c.admission.Parting() {
+			c.replies.flush()
+			closeWrite(c.Conn)
+		}
 		if run.Close || run.Wait != nil && !c.await(run.Wait) {
 			return true
 		}
-		if postponed, _ := c.admission.Postponed(); taken == 0 && run.Skip == 0 && !postponed {
+		postponed, _ := c.admission.Postponed()
+		incomplete := taken == 0 && run.Skip == 0 && !postponed && !c.admission.Redating()
+		switch {
+		case incomplete && len(in) == buffered:
 			return c.outlivedClient()
+		case incomplete: // the command ends behind the part of the input that the run could see
+			c.need = max(c.need, len(in)+1)
+		case run.Wait != nil, run.OwnTimeout:
+			c.excusePauses()
 		}
 	}
+}
+
+// prepareRun waits until the next run may start, and begins it. Unless renew is set, the run keeps the deadline of the
+// previous one. prepareRun reports false if the connection must be closed.
+func (c *conn) prepareRun(renew bool) (open bool) {
+	if ready := c.ready(); !ready || c.dismissed.Load() {
+		return false
+	}
+	if renew {
+		c.awaitTurn()
+		c.dateRun()
+	} else {
+		c.admission.Date(load.OnTime)
+		if postponed, awaited := c.admission.Postponed(); postponed && !awaited { // it may have its own timeout
+			c.awaitTurnWithoutReply()
+		}
+	}
+	if c.outlivedClient() || c.dismissed.Load() {
+		return false
+	}
+	c.admission.Exempt = !renew
+	c.beginRun()
+	return true
 }
 
 // leave half-closes the connection before closing it, so that the last replies reach the client.
@@ -274,8 +313,14 @@ func (c *conn) leave() {
 
 // linger ends the output of a connection, and discards its input until the client closes it or lingerTimeout passes.
 func linger(nc net.Conn) {
-	if half, ok := nc.(interface{ CloseWrite() error }); ok && half.CloseWrite() == nil {
+	if closed := closeWrite(nc); closed {
 		_ = nc.SetReadDeadline(time.Now().Add(lingerTimeout))
 		_, _ = io.Copy(io.Discard, nc)
 	}
+}
+
+// closeWrite ends the output of a connection, and reports whether that was possible.
+func closeWrite(nc net.Conn) bool {
+	half, ok := nc.(interface{ CloseWrite() error })
+	return ok && half.CloseWrite() == nil
 }

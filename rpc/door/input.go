@@ -24,6 +24,7 @@ func (c *conn) drop(n int) {
 	if c.in == nil {
 		return
 	}
+	c.late.consumed += int64(n)
 	rest := copy(c.in.bytes, c.in.bytes[n:])
 	if c.in.bytes = c.in.bytes[:rest]; rest == 0 {
 		c.in.recycle()
@@ -88,7 +89,7 @@ func (c *conn) readSome() error {
 		}
 		return c.readErr
 	}
-	n, err := c.Conn.Read(c.space())
+	n, err := c.Read(c.space())
 	if n > 0 && !c.received {
 		c.received = true
 	}

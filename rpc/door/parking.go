@@ -173,6 +173,10 @@ func (c *conn) readInput() bool {
 
 // serveInput starts the commands that readInput has read.
 func (c *conn) serveInput(l *eventLoop, now time.Time) {
+	if c.mayBeLate(now) {
+		c.resume()
+		return
+	}
 	c.renewDeadline(now)
 	c.beginRun()
 	started := c.startRun()

@@ -36,6 +36,7 @@ func (c *conn) ready() bool {
 		select {
 		case <-resumed:
 			c.wait(time.Time{})
+			c.excusePauses()
 			return open
 		case <-time.After(pauseInterval):
 		}
@@ -64,7 +65,7 @@ func (c *conn) readAhead() (exhausted bool) {
 			c.ahead, last = append(c.ahead, make([]byte, 0, smallBuffer)), last+1
 		}
 		chunk := c.ahead[last]
-		n, err := c.Conn.Read(chunk[len(chunk):cap(chunk)])
+		n, err := c.Read(chunk[len(chunk):cap(chunk)])
 		c.ahead[last] = chunk[:len(chunk)+n]
 		if err != nil {
 			return false

@@ -20,7 +20,8 @@ type Session interface {
 	// The input buffer is valid only until Serve returns. The session must copy any data that it needs for longer, such
 	// as an operation's key and value.
 	//
-	// The context ends at the run's deadline, and not when Serve returns.
+	// The context ends at the run's deadline, and not when Serve returns. If the input has waited for a paused server, the
+	// deadline may have passed already.
 	//
 	// So that replies are sent promptly, Serve should return after 1,024 commands, after 1 MiB of arguments, or when
 	// [Run.Enough] reports true.

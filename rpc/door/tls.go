@@ -42,6 +42,7 @@ type tlsTransport struct {
 	// These fields belong to the reader.
 	polling bool // Read must not wait
 	drained bool // while polling: the socket has no more input
+	offsets tlsOffsets
 
 	mu     sync.Mutex
 	socket socket
@@ -59,9 +60,12 @@ func (*plaintextError) Error() string { return "the client does not use TLS" }
 // Read implements net.Conn. It detects plaintext before TLS does, which would answer some requests with a binary alert.
 func (t *tlsTransport) Read(b []byte) (int, error) {
 	if t.polling {
-		return t.poll(b)
+		n, err := t.poll(b)
+		t.offsets.noteRead(n)
+		return n, err
 	}
 	n, err := t.Conn.Read(b)
+	t.offsets.noteRead(n)
 	if n == 0 || t.begun {
 		return n, err
 	}
@@ -87,6 +91,15 @@ func (t *tlsTransport) poll(b []byte) (n int, err error) {
 	return n, err
 }
 
+// Read implements net.Conn.
+func (s *socket) Read(b []byte) (int, error) {
+	n, err := s.Conn.Read(b)
+	if s.transport != nil {
+		s.transport.offsets.decrypted += int64(n)
+	}
+	return n, err
+}
+
 // readTLS is readNow for a connection that TLS has returned. The handshake must be over, and no write may be in
 // progress, because TLS itself writes in response to some records.
 func (s *socket) readTLS(b []byte) (n int, err error) {
@@ -95,7 +108,7 @@ func (s *socket) readTLS(b []byte) (n int, err error) {
 	t.noWait.Store(true)
 	for n < len(b) && err == nil {
 		var more int
-		more, err = s.Conn.Read(b[n:])
+		more, err = s.Read(b[n:])
 		n += more
 	}
 	t.noWait.Store(false)

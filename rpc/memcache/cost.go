@@ -18,6 +18,8 @@ func (s *session) admit(in []byte) load.Verdict {
 	switch {
 	case !s.visitor.Known():
 		return load.Execute
+	case s.binary && s.packetWrites(in):
+		return s.admission.AdmitWrite(s.packetCost(in), true)
 	case s.binary:
 		return s.admission.Admit(s.packetCost(in), true)
 	}
@@ -27,10 +29,42 @@ func (s *session) admit(in []byte) load.Verdict {
 	}
 	line = bytes.TrimRight(line, " \r")
 	cost, awaited := s.lineCost(line, len(data)), !bytes.HasSuffix(line, []byte(" noreply"))
-	if name, _ := token(line); string(name) == "flush_all" || cost > 0 && !bytes.HasPrefix(name, []byte("get")) { // mg can set a TTL
+	if s.lineWrites(line, cost) {
 		return s.admission.AdmitWrite(cost, awaited)
 	}
 	return s.admission.Admit(cost, awaited)
+}
+
+// lineWrites reports whether a text command with the given cost can change keys, if it is taken now.
+func (s *session) lineWrites(line []byte, cost load.Cost) bool {
+	switch name, rest := token(line); string(name) {
+	case "get", "gets", "me":
+		return false
+	case "mg":
+		_, flags := token(rest)
+		return flagCost(flags, "TNR") > 0
+	case "flush_all":
+		return true
+	default: // a value that is too large is not read, but deletes its key
+		return cost > 0 || s.dataLength(name, rest) > s.door.cfg.MaxValue
+	}
+}
+
+// dataLength returns how many bytes of data a text command announces. It is negative if the command has none.
+func (s *session) dataLength(name, rest []byte) int {
+	c, known := s.door.commands[string(name)]
+	if !known || c.data == 0 {
+		return -1
+	}
+	var word []byte
+	for range c.data + 1 {
+		word, rest = token(rest)
+	}
+	length, ok := signed(word)
+	if !ok {
+		return -1
+	}
+	return int(length)
 }
 
 // lineCost estimates the work of a text command, after whose line so many bytes have arrived. It is 0 for a command that
@@ -53,24 +87,17 @@ func (s *session) lineCost(line []byte, arrived int) load.Cost {
 	case "incr", "decr", "ma":
 		return editCost
 	}
-	c, known := s.door.commands[string(name)]
-	if !known || c.data == 0 {
+	length := s.dataLength(name, rest)
+	if length < 0 || length > arrived-len("\r\n") {
 		return 0
 	}
-	var word []byte
-	for range c.data + 1 {
-		word, rest = token(rest)
-	}
-	length, ok := signed(word)
-	if !ok || length < 0 || int(length) > arrived-len("\r\n") {
-		return 0
-	}
-	cost := load.Write + load.Bytes(int(length))
+	cost := load.Write + load.Bytes(length)
 	switch string(name) {
 	case "cas":
 		cost += editCost
 	case "ms":
-		cost += flagCost(rest, "CN")
+		_, flags := token(rest)
+		cost += flagCost(flags, "CN")
 	}
 	return cost
 }
@@ -107,14 +134,24 @@ func (s *session) packetCost(in []byte) load.Cost {
 	}
 }
 
-// refuseOverloaded fails the requests of a command that has not been admitted.
-func (s *session) refuseOverloaded(requests []request) {
+// packetWrites is lineWrites for the binary protocol.
+func (s *session) packetWrites(in []byte) bool {
+	if len(in) < headerBytes {
+		return false
+	}
+	c, body := binaryCommands[in[1]], int64(binary.BigEndian.Uint32(in[8:]))
+	taken := body <= int64(len(in)-headerBytes) || body > int64(s.door.cfg.MaxValue)
+	return c != nil && taken && (c.like == "flush_all" || c.key && c.like != "get" && c.like != "stats")
+}
+
+// refuseAll fails the requests of a command that has not been admitted.
+func (s *session) refuseAll(requests []request, reason error) {
 	if s.clearing != nil {
-		s.clearing, requests[len(requests)-1].err = nil, load.ErrOverloaded
+		s.clearing, requests[len(requests)-1].err = nil, reason
 	}
 	for i := range requests {
 		if q := &requests[i]; q.op.Kind != 0 || q.edit != nil {
-			q.op, q.edit, q.err = node.Op{Key: q.op.Key}, nil, load.ErrOverloaded
+			q.op, q.edit, q.err = node.Op{Key: q.op.Key}, nil, reason
 		}
 	}
 }

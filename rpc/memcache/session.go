@@ -60,6 +60,10 @@ func (s *session) Serve(ctx context.Context, in []byte, r *door.Run) (taken int)
 	s.unawaited.limit()
 	s.run = runs.Get().(*run)
 	s.ctx, s.admission = ctx, r.Internal(contract.InModule{})
+	if s.admission != nil {
+		s.admission.Drains = true // see execute
+	}
+	r.NeedsClient = true
 	began := time.Now()
 	s.latest.Store(began.UnixNano())
 	if s.read == nil && len(in) > 0 {
@@ -79,7 +83,7 @@ func (s *session) Serve(ctx context.Context, in []byte, r *door.Run) (taken int)
 			break
 		}
 		if verdict == load.Refuse {
-			s.refuseOverloaded(s.requests[before:])
+			s.refuseAll(s.requests[before:], s.admission.Reason())
 		}
 		taken += n
 	}

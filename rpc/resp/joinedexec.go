@@ -43,7 +43,7 @@ func (s *session) execJoins() bool {
 func (s *session) execKeys() (keys [][]byte, onlyReads, joins bool) {
 	p, tx := s.pipeline, &s.tx
 	alone := len(p.steps) == 0 && !p.continues
-	plain := tx.open && !tx.broken && tx.watch == nil && s.silent == replies
+	plain := tx.open && !tx.broken && !tx.unguarded && tx.watch == nil && s.silent == replies
 	if alone || !plain || tx.keys > maxJoinedKeys || tx.size > maxJoinedBytes || !s.door.mixesPipelines() {
 		return nil, false, false
 	}

@@ -48,12 +48,18 @@ const (
 // transaction is the state of a connection between WATCH or MULTI and EXEC.
 type transaction struct {
 	open    bool
-	broken  bool          // a command was refused, so EXEC will be too
-	selects bool          // a queued command may change the database
-	queue   *commandQueue // nil while it is empty
-	size    int
-	keys    int // for how many keys EXEC is charged
-	watch   []*watched
+	broken  bool // a command was refused, so EXEC will be too
+	selects bool // a queued command may change the database
+
+	// unguarded is set if a WATCH has been refused or unavailable. EXEC then replies as if a key had changed, because
+	// some client libraries ignore the reply to WATCH.
+	unguarded      bool
+	precedesWrites bool // command.precedesWrites holds for one of the queued commands
+
+	queue *commandQueue // nil while it is empty
+	size  int
+	keys  int // for how many keys EXEC is charged
+	watch []*watched
 }
 
 // commandQueue holds the commands of a transaction.
@@ -105,6 +111,7 @@ func (t *transaction) add(s *session, cmd *command, args [][]byte) error {
 	}
 	d.queued.Add(int64(size))
 	t.selects = t.selects || cmd.Name == "select"
+	t.precedesWrites = t.precedesWrites || cmd.precedesWrites()
 	t.size, t.keys = t.size+size, t.keys+keyCharge(cmd, args, s.standalone || s.singleShard() && !t.selects)
 	if t.queue == nil {
 		t.queue = commandQueues.Get()
@@ -129,7 +136,7 @@ func (t *transaction) unwatch(d *Door) {
 	for _, w := range t.watch {
 		d.queued.Add(-int64(len(w.key) + watchedBytes))
 	}
-	t.watch = nil
+	t.watch, t.unguarded = nil, false
 }
 
 // end drops the queued commands and the watched keys.
@@ -197,15 +204,18 @@ func watch(ctx context.Context, s *session, args [][]byte) {
 		return
 	}
 	if !s.mayQueue(totalLen(all[before:]) + len(gets)*watchedBytes) {
+		s.tx.unguarded = true
 		s.Fail(redis.Error("ERR the watched keys exceed this server's memory for transactions"))
 		return
 	}
-	// Keys that could be read stay watched even if others fail, because a client may ignore the error.
+	// Keys that could be read stay watched even if others fail, because EXEC may still run.
 	var failure error
 	for i, a := range s.door.keys.DoAll(ctx, gets) {
 		if failure = cmp.Or(failure, a.Err); a.Err == nil {
 			s.door.queued.Add(int64(len(gets[i].Key) + watchedBytes))
 			s.tx.watch = append(s.tx.watch, &watched{key: gets[i].Key, found: a.Result.Found, version: a.Result.Version})
+		} else if is := door.FailureOf(a.Err); is != door.Denied && is != door.Invalid { // those are the client's mistakes
+			s.tx.unguarded = true
 		}
 	}
 	if failure != nil {
@@ -247,10 +257,15 @@ func exec(ctx context.Context, s *session, _ [][]byte) {
 	}
 }
 
-// beginExec adds the queued commands to the pipeline. It reports false if it has replied with an error instead.
+// beginExec adds the queued commands to the pipeline. It reports false if it has replied instead.
 func (s *session) beginExec(ctx context.Context) bool {
 	if !s.tx.open {
 		s.Fail(redis.Error("ERR EXEC without MULTI"))
+		return false
+	}
+	if s.tx.unguarded && !s.tx.broken {
+		s.tx.end(s.door)
+		s.NullArray()
 		return false
 	}
 	if err := s.admitExec(ctx); err != nil {

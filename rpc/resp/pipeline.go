@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chordkv/chord/internal/load"
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/internal/redis/program"
 	"github.com/chordkv/chord/node"
@@ -51,6 +52,8 @@ type pipeline struct {
 	execution execution
 
 	// These fields last for a whole run.
+	admission *load.Pipeline // may be nil
+
 	began   time.Time
 	charged time.Duration   // see isHousekeeping
 	renewed context.Context // replaces the context of the run; see replyInParts

@@ -72,7 +72,7 @@ func (s *session) Serve(ctx context.Context, in []byte, r *door.Run) (taken int)
 		p.flush(s.visitor.Context(ctx), s)
 	}
 	if p.blocked == nil { // whatever the run still waits for is no work
-		r.Internal(contract.InModule{}).Settle()
+		p.admission.Settle()
 	}
 	if p.blocked == nil || len(s.Out) > 0 { // a blocking command waits when it has its reply
 		s.awaitInvalidations()
@@ -87,6 +87,7 @@ func (s *session) Serve(ctx context.Context, in []byte, r *door.Run) (taken int)
 func (s *session) beginRun(ctx context.Context, r *door.Run, now time.Time) {
 	s.Out, s.Memory, s.pipeline = r.Out, quota.From(ctx), pipelines.Get().(*pipeline)
 	s.pipeline.began, s.pipeline.charged, s.parser.MaxBulk = now, 0, s.door.maxValue()
+	s.pipeline.admission = r.Internal(contract.InModule{})
 	s.client.active.Store(now.UnixMilli())
 	r.NeedsClient = s.silent != never // for replyInParts
 	if s.cluster {
@@ -104,6 +105,7 @@ func (s *session) take(ctx context.Context, in []byte, r *door.Run) (tookAll boo
 		n, err := s.parser.NextFor(memory, in[p.taken:])
 		r.Skip = s.parser.Skip
 		if err != nil {
+			s.noteUnparsed(in[p.taken:], err)
 			p.taken += n
 			p.addError(s.parseFailure(err))
 			s.closes, s.tx.broken = !errors.Is(err, request.ErrTooLarge) && !quota.Refused(err), s.tx.open
@@ -132,11 +134,11 @@ func (s *session) take(ctx context.Context, in []byte, r *door.Run) (tookAll boo
 			flushed = s.keepOrder(ctx, cmd, args)
 		}
 		if err == nil && !flushed {
-			switch s.admit(r, cmd, args, n) {
+			switch s.admit(cmd, args, n) {
 			case load.Postpone:
 				return true
 			case load.Refuse:
-				err = s.refuseOverloaded(cmd)
+				err = s.refuse(cmd)
 			}
 		}
 		switch {
@@ -165,7 +167,7 @@ func (s *session) endRun(r *door.Run) (taken int) {
 		s.door.waitQueues.noteWrites(queues)
 	}
 	p.feeding = feeding{}
-	r.Internal(contract.InModule{}).Charge(p.charged)
+	p.admission.Charge(p.charged)
 	var queued int32 // for CLIENT LIST on other connections
 	if s.tx.open {
 		queued = int32(len(s.tx.queued())) + 1
@@ -173,7 +175,7 @@ func (s *session) endRun(r *door.Run) (taken int) {
 	if s.client.inMulti.Load() != queued {
 		s.client.inMulti.Store(queued)
 	}
-	p.renewed, p.scriptSearch = nil, nil
+	p.renewed, p.scriptSearch, p.admission = nil, nil, nil
 	taken, p.taken, p.blocked, s.pipeline = p.taken, 0, nil, nil
 	if p.deferred.pop == nil { // otherwise the blocked command still needs its attempt
 		pipelines.Put(p) // but not after a panic
@@ -255,6 +257,7 @@ func (s *session) do(ctx context.Context, cmd *command, args [][]byte, err error
 	switch {
 	case err != nil:
 		s.door.reject(cmd, args)
+		s.noteRejected(cmd, err)
 		s.tx.broken = s.tx.open
 		s.pipeline.addError(err)
 	case put:

@@ -45,9 +45,9 @@ type GateConfig struct {
 // Gate disconnects the clients of a server that cannot serve, and closes its ports until it can. Client libraries and
 // TCP load balancers move to another server after a broken or refused connection, but never after an error reply.
 //
-// The Gate also closes after a pause that is longer than a command's timeout. By then, clients have given up on the
-// commands that wait in the sockets, and may have sent them to another server. Running those commands late could
-// overwrite newer values.
+// The Gate also closes after a pause that is longer than the timeout of a Redis command. By then, clients have given up
+// on the commands that wait in the sockets, and may have sent them to another server. Running those commands late could
+// overwrite newer values. A door.Server prevents that after shorter pauses too, but only on Linux.
 type Gate struct {
 	cfg       GateConfig
 	longPause time.Duration

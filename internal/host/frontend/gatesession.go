@@ -5,6 +5,7 @@ import (
 	"context"
 	"net"
 
+	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/rpc/door"
 )
@@ -90,7 +91,8 @@ func (s *gatedSession) Serve(ctx context.Context, in []byte, r *door.Run) (taken
 		return taken
 	}
 	if at := firstUnavailable(r.Out); at >= 0 && s.gate.atFault() {
-		r.Out, r.Close, r.Wait = r.Out[:at], true, nil
+		parts := !r.Close && r.Wait == nil && r.Internal(contract.InModule{}).Part()
+		r.Out, r.Close, r.Wait = r.Out[:at], !parts, nil
 		s.gate.noteDropped()
 	}
 	if r.Wait != nil {

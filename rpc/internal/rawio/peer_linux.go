@@ -9,13 +9,8 @@ import (
 
 // PeerOf returns the state of a socket's peer. That is the zero Peer if the socket is nil, closed or not TCP.
 func PeerOf(socket syscall.RawConn) Peer {
-	if socket == nil {
-		return Peer{}
-	}
-	var info *unix.TCPInfo
-	var err error
-	closed := socket.Control(func(fd uintptr) { info, err = unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO) })
-	if closed != nil || err != nil {
+	info := tcpInfo(socket)
+	if info == nil {
 		return Peer{}
 	}
 	// A peer whose buffer is full is only probed, at ever longer intervals. Kernels before 5.4 report no window.
@@ -31,4 +26,37 @@ func PeerOf(socket syscall.RawConn) Peer {
 		p.Silence = time.Duration(min(info.Last_ack_recv, info.Last_data_recv)) * time.Millisecond
 	}
 	return p
+}
+
+// InputOf describes what a socket has received. It reports false if the socket is nil, closed or not TCP.
+func InputOf(socket syscall.RawConn) (in Input, known bool) {
+	info := tcpInfo(socket)
+	if info == nil {
+		return Input{}, false
+	}
+	in = Input{
+		Bytes:  int64(info.Bytes_received),
+		Newest: time.Duration(info.Last_data_recv) * time.Millisecond,
+		Oldest: time.Duration(info.Last_data_sent) * time.Millisecond, // which counts from the handshake at first
+	}
+	if info.State == unix.BPF_TCP_CLOSE_WAIT { // the FIN counts as a byte
+		in.Bytes = max(in.Bytes-1, 0)
+	}
+	if info.Data_segs_in == 1 {
+		in.Oldest = in.Newest
+	}
+	return in, true
+}
+
+// tcpInfo returns nil if the socket is nil, closed or not TCP.
+func tcpInfo(socket syscall.RawConn) (info *unix.TCPInfo) {
+	if socket == nil {
+		return nil
+	}
+	var err error
+	closed := socket.Control(func(fd uintptr) { info, err = unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO) })
+	if closed != nil || err != nil {
+		return nil
+	}
+	return info
 }
