@@ -1,9 +1,11 @@
 package rpc_test
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"io"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -303,5 +305,43 @@ func TestUnaryRequestsAreCounted(t *testing.T) {
 				t.Errorf("%d requests: got %v, want %v", requests, err, want)
 			}
 		}
+	})
+}
+
+// A transaction counts by its operations, which need far more memory than their encoding.
+func TestTransactionsCountTheirOperations(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		const most = 7 << 20 / 40
+		var running atomic.Int32
+		local := newLocal(1, "127.0.0.1:7400")
+		local.Config.MaxValueBytes = 16 << 20
+		s := serveAs(t, listen(t, local.Addr), local, &stub{do: func(context.Context, node.Op) (node.Result, error) {
+			defer running.Add(-1)
+			if n := running.Add(1); n > 1 {
+				t.Errorf("%d transactions run at once", n)
+			}
+			time.Sleep(time.Millisecond)
+			return node.Result{}, nil
+		}}, rpc.ServerOptions{MaxLoad: 7 << 20})
+		one, err := node.Txn([]node.Op{{Kind: node.OpPut, Key: []byte("{t}"), Value: []byte("v"), Flags: 1 << 20, TTL: time.Second}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		send := func(parts int) error {
+			m := &chordv1.ChangeRequest{Key: one.Key, Value: bytes.Repeat(one.Value, parts), Kind: chordv1.ChangeKind_CHANGE_KIND_SEVERAL}
+			return second(chordv1.NewKVServiceClient(dialPlain(t, s.addr)).Change(t.Context(), m))
+		}
+		if err := send(most + 1); status.Code(err) != codes.InvalidArgument || !strings.Contains(err.Error(), strconv.Itoa(most+1)) {
+			t.Errorf("too many operations: got %v", err)
+		}
+		var both sync.WaitGroup
+		for range 2 {
+			both.Go(func() {
+				if err := send(most/8 + 1); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		both.Wait()
 	})
 }

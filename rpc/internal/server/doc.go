@@ -26,6 +26,7 @@
 //     limits unread responses. transfer.go and largereplies.go limit large programs and their replies.
 //   - plainrequests.go and plainreplies.go charge the messages of plain gRPC clients before they take memory, and
 //     plainmemory.go keeps a stalled client from blocking the others.
+//   - kv_txn.go limits the operations in the transactions of clients.
 //   - kv_watch.go serves the watch of a key, and forwards it if the client does not find the owner itself.
 //   - list.go lists keys for scans, revocations.go keeps the revocation list, and activity.go feeds chord top.
 package server

@@ -37,6 +37,13 @@ func (s *Server) execute(ctx context.Context, by *access.Grant, op node.Op, valu
 	if len(valueKey) == 0 && readsPage(by, &op) {
 		return s.readPage(ctx, by, op)
 	}
+	if gate.IsClient(by) && hasManyParts(&op) {
+		release, err := s.holdParts(ctx, &op)
+		if err != nil {
+			return node.Result{}, err
+		}
+		defer release()
+	}
 	if err := s.checkOp(by, op, valueKey); err != nil {
 		return node.Result{}, err
 	}
