@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -41,8 +42,8 @@ type besideResult struct {
 	takeovers, memoryMiB int
 }
 
-// runBesideLight calls apply, which returns the outcomes of the heavy clients, while each server has a light Redis
-// client and a light memcached client.
+// runBesideLight calls apply, which returns the outcomes of the heavy clients, beside three light Redis clients and
+// three light memcached clients, which are spread over the servers.
 func (l heavyLoad) runBesideLight(ctx context.Context, r *ring, apply func(context.Context) (tally, error)) (res besideResult, err error) {
 	before, err := r.takeovers(ctx)
 	if err != nil {
@@ -57,17 +58,17 @@ func (l heavyLoad) runBesideLight(ctx context.Context, r *ring, apply func(conte
 			sleep(ctx, 100*time.Millisecond)
 		}
 	}()
-	redisAddrs := r.addrs(draw{protocol: "redis"})
+	three := func(protocol string) []string { return slices.Repeat(r.addrs(draw{protocol: protocol}), 3)[:3] }
 	if l.companion != nil {
-		companions := newCrowd(ctx, l.companion, redisAddrs, len(redisAddrs))
+		companions := newCrowd(ctx, l.companion, three("redis"), 3)
 		defer companions.close()
 		companions.loop(1)
 	}
-	stopRedis, err := startLight(ctx, "redis", redisAddrs)
+	stopRedis, err := startLight(ctx, "redis", three("redis"))
 	if err != nil {
 		return res, err
 	}
-	stopMemcached, err := startLight(ctx, memcachedWriter, r.addrs(draw{protocol: "memcached"}))
+	stopMemcached, err := startLight(ctx, memcachedWriter, three("memcached"))
 	if err != nil {
 		_, stopErr := stopRedis()
 		return res, errors.Join(err, stopErr)

@@ -37,9 +37,9 @@
 // until one fails, so the printed flags replay a draw on a new ring, and the seed replays the whole run.
 //
 // A scenario of the kind bulk sends commands that are each a lot of work, such as an MSET of thousands of keys, for the
-// time of -duration. Each server also has a light Redis client, which must get no error, and a light memcached client.
-// At least nine in ten memcached writes must succeed, and so must some heavy request. There must be no takeover, and no
-// server may exceed its memory.
+// time of -duration. Meanwhile, three light Redis clients must get no error, and three light memcached clients must
+// complete nine in ten writes. At least one heavy request must succeed. There must be no takeover, and no server may
+// exceed its memory.
 //
 // A scenario of the kind deadline sends one burst of small writes to an idle ring, first with a deadline of 90 s and
 // then with the drawn one. No write may fail. A burst fits if the first one takes less than a third of the drawn
@@ -50,8 +50,8 @@
 // server could hold at once: the largest allowed values and oversized ones in every protocol, watches, scripts, or short
 // commands on large values. No server may be killed, and the light clients have the same floors as beside bulk commands.
 // Oversized requests must be refused. Valid ones must succeed or be refused for load, without any effect, and at least
-// one must succeed. A memcached write may also time out if it takes a tenth of its timeout on an idle ring. Uploads that
-// still wait after 6 s are abandoned. These scenarios need root, and fail if they cannot limit the memory.
+// one must succeed. However, memcached requests may all time out if one takes a tenth of its timeout on an idle ring.
+// Uploads that still wait after 6 s are abandoned. These scenarios need root, and fail if they cannot limit the memory.
 //
 // # Versions and exit codes
 //

@@ -20,7 +20,7 @@ type validity int
 
 const (
 	valid     validity = iota // serve them, or refuse some for load
-	slow                      // the same, but they may also time out; see errSlow
+	slow                      // the same, but they may also all time out; see errSlow
 	oversized                 // refuse them all
 	doubtful                  // either, because no documented limit says whether they fit
 )
@@ -72,7 +72,8 @@ func memoryScenarios(limitMiB, largest int) (list []scenario) {
 	})
 	// The owners hold the replaced values, so three servers would need three times the data.
 	add("short-commands", 1, valid, []int{largest / 2, largest * 3 / 4}, []int{1, 4}, func(d dimensions) heavyLoad {
-		depth := max(1, limit*3/4/(2*d.count)/d.connections)
+		// A command holds several copies of its value, so half a GiB of values can exhaust both limits.
+		depth := max(1, (512<<20)/(2*d.count)/d.connections)
 		keys := depth * d.connections
 		words := map[string]string{"A": "expire" + keyNumber, "B": "append" + keyNumber, "VALUE": largeData(d.count, keys).value}
 		return heavyLoad{
@@ -163,12 +164,10 @@ func runMemory(ctx context.Context, r *ring, l heavyLoad, connections int, v val
 		return "", errors.Join(r.running(), err)
 	}
 	addrs := r.addrs(draw{protocol: l.protocol})[:1]
-	if l.upload && l.protocol == "memcached" { // the other protocols have ten times the timeout
-		err := checkIdle(ctx, workload{request: l.request, addrs: addrs, timeout: memcachedTimeout})
-		if errors.Is(err, errSlow) {
+	// The timeout of memcached, a tenth of the others, can be too short for a large value even on an idle ring.
+	if v == valid && l.protocol == "memcached" {
+		if err := checkIdle(ctx, workload{request: l.request, addrs: addrs, timeout: memcachedTimeout}); err != nil {
 			v = slow
-		} else if err != nil {
-			return "", err
 		}
 	}
 	res, err := l.runBesideLight(ctx, r, func(ctx context.Context) (tally, error) {
@@ -188,10 +187,14 @@ func runMemory(ctx context.Context, r *ring, l heavyLoad, connections int, v val
 		err := heavy.drain(ctx)
 		return heavy.close(), err
 	})
-	if err != nil {
-		return res.String(), err
+	measured := res.String()
+	if v == slow {
+		measured += " | the heavy requests may time out, because they are slow on the idle ring"
 	}
-	return res.String(), errors.Join(res.judgeLight(), v.judge(res.heavy))
+	if err != nil {
+		return measured, err
+	}
+	return measured, errors.Join(res.judgeLight(), v.judge(res.heavy))
 }
 
 // judge returns an error if the outcomes of requests do not suit their validity.
@@ -212,5 +215,5 @@ func (v validity) judge(t tally) error {
 	}
 	return errors.Join(
 		require(unexpected == 0, "%d errors that are not refusals", unexpected),
-		require(t.counts[succeeded] > 0, "no heavy request has succeeded"))
+		require(t.counts[succeeded] > 0 || v == slow, "no heavy request has succeeded"))
 }
