@@ -22,6 +22,7 @@ func TestRepliesAreClassified(t *testing.T) {
 		{readRedis, "*2|:1|-ERR no such key|", other},
 		{readRedis, "*2|-UNAVAILABLE overloaded|-ERR no such key|", overloaded},
 		{readRedis, "*2|-UNAVAILABLE overloaded|-UNKNOWN overloaded|", unknown},
+		{readRedis, "-UNAVAILABLE timed out because an earlier command is very large; nothing was applied|", busy},
 		{readMemcached, "VALUE k 0 5 77|ERROR|END|", succeeded},
 		{readMemcached, "VA 5|ERROR|", succeeded},
 		{readMemcached, "SERVER_ERROR overloaded|", overloaded},

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"google.golang.org/grpc/codes"
@@ -42,6 +43,11 @@ func (o outcome) then(next outcome) outcome {
 	return o
 }
 
+// busyText matches the errors that docs/limits.md lists for a command that has waited for memory in vain, and
+// memcached's timeout without an effect.
+var busyText = regexp.MustCompile("is in use by other clients|is very large; nothing was applied|" +
+	"out of memory writing get response|try again, nothing applied")
+
 // failure classifies the text of an error.
 func failure(text string) outcome {
 	switch {
@@ -49,8 +55,7 @@ func failure(text string) outcome {
 		return outcome{unknown, text}
 	case strings.Contains(text, "overloaded"):
 		return outcome{overloaded, text}
-	case strings.Contains(text, "is in use by other clients"), strings.Contains(text, "try again, nothing applied"),
-		strings.Contains(text, "out of memory writing get response"):
+	case busyText.MatchString(text):
 		return outcome{busy, text}
 	}
 	return outcome{other, text}
