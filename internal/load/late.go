@@ -26,13 +26,20 @@ type Timers interface {
 
 // Lateness measures how late this process runs, by setting timers. It is the only such measurement that failure
 // detectors use.
+//
+// A late timer alone does not show a shortage of CPU, because macOS, and Linux with timer slack, let an idle process
+// sleep past its timers. After the first late timer, each timer is therefore paired with a kernel alarm that is not
+// coalesced. The process counts as starved only until it has responded to either. The alarm cannot replace the timer,
+// because its goroutine waits behind the process's own work.
 type Lateness struct {
 	timers Timers
+	alarm  func(d time.Duration, ring func())
 	warn   func(grace time.Duration)
 
-	// Only the timer's function uses these two fields.
-	history lateHistory
-	warned  time.Time
+	// Only the timer's function uses these fields.
+	history   lateHistory
+	warned    time.Time
+	needAlarm bool // a timer has been late, which never happens in virtual time
 
 	mu       sync.Mutex
 	grace    time.Duration // of this server
@@ -51,7 +58,20 @@ type lateWarning struct {
 // WatchLateness starts a measurement, which continues for as long as the timers fire. While the process runs late, it
 // calls warn once a second. That function must pass the grace on to the peers, and must not block.
 func WatchLateness(timers Timers, warn func(grace time.Duration)) *Lateness {
-	l := &Lateness{timers: timers, warn: warn, warnings: make(map[string]lateWarning)}
+	return watchLateness(timers, setAlarm, warn)
+}
+
+// setAlarm calls ring after d. If the process is out of file descriptors, it never does, and the timer alone decides.
+func setAlarm(d time.Duration, ring func()) {
+	go func() {
+		if err := platform.AwaitAlarm(d); err == nil {
+			ring()
+		}
+	}()
+}
+
+func watchLateness(timers Timers, alarm func(time.Duration, func()), warn func(time.Duration)) *Lateness {
+	l := &Lateness{timers: timers, alarm: alarm, warn: warn, warnings: make(map[string]lateWarning)}
 	l.sampleAfter(idleInterval)
 	return l
 }
@@ -59,6 +79,10 @@ func WatchLateness(timers Timers, warn func(grace time.Duration)) *Lateness {
 // sampleAfter sets the timer for the next sample.
 func (l *Lateness) sampleAfter(interval time.Duration) {
 	due := l.timers.Steady().Add(interval)
+	rang := make(chan time.Time, 1)
+	if l.needAlarm {
+		l.alarm(interval, func() { rang <- l.timers.Steady() })
+	}
 	l.timers.AfterFunc(interval, func() {
 		// Go runs a timer's goroutine ahead of those that the network has woken, so the first delay is mostly the
 		// operating system's. Gosched adds the wait behind the process's own work.
@@ -66,7 +90,14 @@ func (l *Lateness) sampleAfter(interval time.Duration) {
 		runtime.Gosched()
 		now := l.timers.Steady()
 		user, system := platform.CPUTime()
-		l.history.add(lateSample{at: now, interval: interval, fired: fired.Sub(due), late: now.Sub(due), cpuTime: user + system})
+		sample := lateSample{at: now, interval: interval, fired: fired.Sub(due), late: now.Sub(due), cpuTime: user + system}
+		select {
+		case at := <-rang:
+			sample.overslept = max(fired.Sub(at), 0)
+		default:
+		}
+		l.history.add(sample)
+		l.needAlarm = l.needAlarm || sample.fired >= timerNoise
 		l.publish(now)
 		l.sampleAfter(l.history.nextInterval())
 	})

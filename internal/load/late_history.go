@@ -36,16 +36,18 @@ type lateSample struct {
 	fired    time.Duration // how late it fired
 	late     time.Duration // that delay, plus one wait in the queue of runnable goroutines
 	cpuTime  time.Duration // of the process, since its start
+	// overslept is the part of fired that came after the process had responded to the alarm.
+	overslept time.Duration
 }
 
-// starvedSince returns the part of the delay that the process's own work does not explain. The wait in the queue counts
-// too if the process has had less than a quarter of a processor, because a starved process is mostly stopped during that
-// wait.
+// starvedSince returns the part of the delay that neither the process's own work nor coalescing explains. The wait in the
+// queue counts too if the process has had less than a quarter of a processor, because a starved process is mostly stopped
+// during that wait.
 func (s lateSample) starvedSince(previous lateSample) time.Duration {
 	if s.cpuTime-previous.cpuTime < s.at.Sub(previous.at)/4 {
-		return s.late
+		return s.late - s.overslept
 	}
-	return s.fired
+	return s.fired - s.overslept
 }
 
 // lateHistory holds the recent samples, oldest first.

@@ -11,6 +11,8 @@ import (
 type lateMachine struct {
 	*Lateness
 	now, due time.Time
+	ring     func()        // of the alarm, or nil
+	slack    time.Duration // for which the idle process sleeps past a timer
 	fire     func()
 	samples  int
 	warnings int
@@ -18,7 +20,7 @@ type lateMachine struct {
 
 func newLateMachine() *lateMachine {
 	m := &lateMachine{now: time.Unix(1e9, 0)}
-	m.Lateness = WatchLateness(m, func(time.Duration) { m.warnings++ })
+	m.Lateness = watchLateness(m, func(_ time.Duration, ring func()) { m.ring = ring }, func(time.Duration) { m.warnings++ })
 	m.run(5*time.Second, 1, 1)
 	return m
 }
@@ -32,11 +34,20 @@ func (m *lateMachine) AfterFunc(d time.Duration, f func()) func() {
 
 // run lets the time d pass. The process runs only during the first part of each period.
 func (m *lateMachine) run(d, part, period time.Duration) {
-	for end := m.now.Add(d); m.now.Before(end); m.samples++ {
-		m.now = m.due
-		if phase := time.Duration(m.now.UnixNano()) % period; phase >= part {
-			m.now = m.now.Add(period - phase)
+	runsAt := func(due time.Time) time.Time {
+		if phase := time.Duration(due.UnixNano()) % period; phase >= part {
+			return due.Add(period - phase)
 		}
+		return due
+	}
+	for end := m.now.Add(d); m.now.Before(end); m.samples++ {
+		fires := runsAt(m.due.Add(m.slack))
+		if m.ring != nil {
+			m.now = runsAt(m.due)
+			m.ring()
+			m.ring = nil
+		}
+		m.now = fires
 		m.fire()
 	}
 }
@@ -71,6 +82,29 @@ func TestLatenessFollowsAShortage(t *testing.T) {
 		m.run(time.Second, 1, 1)
 		if m.samples > 5 {
 			t.Errorf("%s: afterward, got %d samples in a second, want at most 5", name, m.samples)
+		}
+	}
+}
+
+// An idle process whose timers are coalesced is not starved, but a shortage still shows.
+func TestCoalescedTimersAreNoShortage(t *testing.T) {
+	const ms = time.Millisecond
+	for _, slack := range []time.Duration{40 * ms, 75 * ms, 100 * ms, 10 * time.Second} {
+		m := newLateMachine()
+		m.slack = slack
+		for range 1000 {
+			m.run(1, 1, 1)
+			if cpu := m.CPU(); cpu.Starved > 0.25 {
+				t.Fatalf("slack %v: got %+v", slack, cpu)
+			}
+		}
+		if got := m.CPU().Starved; got != 0 {
+			t.Errorf("slack %v: got the starved share %.2f, want 0", slack, got)
+		}
+		m.slack = min(slack, 75*ms) // a timer is then due by the time that the process runs again
+		m.run(time.Minute, 5*ms, 100*ms)
+		if got := m.CPU().Starved; got < 0.85 {
+			t.Errorf("slack %v: with a tight quota, got the starved share %.2f, want 0.9", slack, got)
 		}
 	}
 }
