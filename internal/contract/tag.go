@@ -40,6 +40,9 @@ type OwnerTag interface {
 	// function fails once another server has owned the tag. On a peer, that owner may continue another history, whose
 	// collection still uses the pages that this batch has dropped.
 	LaterPages() func(ops []kv.Op) []kv.Answer
+	// FreePages offers the owner the pages of a collection whose head a committed batch has replaced. A peer takes them
+	// over, for the same reason. If the result is false, the Runner must have them deleted.
+	FreePages(key, head []byte) bool
 
 	// MayOverdraw implements redis.Reserve.
 	MayOverdraw(key []byte) bool

@@ -188,6 +188,7 @@ func (p *process) run(stop, now context.Context, live func(life context.Context)
 		tasks.Go(func() { p.forced.confirmReplays(life) })
 		tasks.Go(func() { p.forced.offline.Run(life) })
 		tasks.Go(func() { p.freeOverwritten(life) })
+		tasks.Go(func() { p.forced.replaced.free(life) })
 	}
 	if p.cache != nil {
 		tasks.Go(func() { p.cache.Run(life) })

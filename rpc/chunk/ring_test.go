@@ -78,7 +78,7 @@ func (f *fakeRing) do(op node.Op) (node.Result, error) {
 	}
 	f.clock++
 	r := node.Result{Found: found, Version: node.Version{Time: f.clock, Origin: 1}, Acks: f.acks}
-	if old.Manifest {
+	if old.Manifest || old.Frees(&node.Record{Form: op.Form, Value: op.Value}) {
 		r.Replaced = old.Value
 	}
 	if op.Kind == node.OpDelete {

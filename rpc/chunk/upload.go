@@ -15,7 +15,6 @@ import (
 	"github.com/chordkv/chord/internal/base/errlike"
 	"github.com/chordkv/chord/internal/base/inflight"
 	"github.com/chordkv/chord/internal/dataformat/keyspace"
-	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 )
@@ -284,7 +283,8 @@ func (u *upload) commit(ctx context.Context) (node.Result, error) {
 		if r.Offline { // the ring still has the value that was read, and needs its blocks
 			return Freed(ctx, u.ring, put, r), nil
 		}
-		apart := was.Manifest || was.Form != node.Plain && collection.Large(was.Value)
+		// The pages of a collection are for its owner to delete, unless the owner has returned the head.
+		apart := was.Manifest || r.Replaced != nil
 		if r.Replaced = nil; apart && free(ctx, u.ring, u.key, u.opts.Level, r, was.Value) != nil {
 			r.Replaced = was.Value
 		}

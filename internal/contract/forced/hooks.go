@@ -3,6 +3,7 @@ package forced
 import (
 	"context"
 
+	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
 
@@ -36,6 +37,9 @@ type Hooks struct {
 	// Abandoning durably records the last replica set that the server knows of a history, before the server accepts that
 	// the forced election with the given epoch has abandoned it. Calls may repeat and overlap.
 	Abandoning func(epoch uint64, partners []Disk)
+	// FreePages deletes, in the background, the pages of a large collection whose head was replaced while this peer owned
+	// it. It must execute all operations with pages; see contract.OwnerTag.LaterPages. It must not block, or keep the slices.
+	FreePages func(key, head []byte, pages func([]kv.Op) []kv.Answer)
 	// Refuses reports whether the machine at addr responds to a new connection by refusing it.
 	Refuses func(ctx context.Context, addr string) bool
 }

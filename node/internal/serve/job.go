@@ -46,6 +46,7 @@ type job struct {
 	// The result of a single-key write, which the client gets once the write has committed.
 	outcome  kv.Outcome
 	replaced []byte // the replaced value, if it refers to blocks or pages that are now unused
+	paged    bool   // that value is the head of a large collection
 	refusal  error  // the condition that did not hold
 }
 

@@ -134,25 +134,6 @@ func (v view) MayBeTorn(head kv.Version) bool {
 	return election != 0 && head.Time < election+hlc.SpanOf(s.Config.MaxClockAhead)
 }
 
-// LaterPages implements contract.OwnerTag. The operations are neither forwarded nor retried.
-func (v view) LaterPages() func(ops []kv.Op) []kv.Answer {
-	if !v.server.Config.PeerToPeer || mutant.CleanupForwarded.On() {
-		return nil
-	}
-	s, place, since := v.server, v.queue.place, v.keyRange.Since // the turn is reused
-	return func(ops []kv.Op) []kv.Answer {
-		collected := newBatchAnswers(len(ops))
-		if now := s.owner.Ranges.At(place); now == nil || now.Since != since && !mutant.CleanupResumed.On() {
-			return collected.end(func(int) error { return kv.ErrNotOwner })
-		}
-		ended := s.Runtime.Await(s.Context, func(wake func()) {
-			collected.wake = wake
-			s.Submit(s.Context, ops, collected.putAll)
-		})
-		return collected.end(func(int) error { return fmt.Errorf("%w: %w", kv.ErrUnknown, ended) })
-	}
-}
-
 // holdsReceipts reports whether a retry may still need some receipts.
 func (s *Server) holdsReceipts(r kv.Receipts) bool {
 	return s.inheritReceipts(&kv.Record{Receipts: r}) != ""

@@ -216,6 +216,9 @@ func answerWrites(c *commit, out *outbox, err error) {
 			refuseAll(out, []*job{j}, nil)
 			continue
 		}
+		if j.paged && j.server.freePages(j.keyRange, c.acks, j.Key, j.replaced) {
+			j.replaced = nil
+		}
 		o := &j.outcome
 		out.succeed(j, kv.Result{
 			Found: o.Existed, Number: o.Number, Version: o.Version, Expires: j.Expiry(o.Version),
@@ -270,6 +273,7 @@ func (w *write) evaluate(latest *kv.Record) (err error) {
 	// A record with blocks or pages always has a History, so every write that replaces one gets here.
 	if latest.Frees(&w.record) {
 		w.replaced = latest.Value
+		_, w.paged = latest.Pages()
 	}
 	if w.Request != (kv.RequestID{}) {
 		s.replica.Requests().Add(w.Request, w.record.Version)
