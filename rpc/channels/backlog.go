@@ -15,6 +15,14 @@ type backlog struct {
 	mu    sync.Mutex
 	news  []*News
 	bytes int
+	gap   bool // see Missed
+}
+
+// Missed records a gap, which the client learns of when its subscription is confirmed; see [Listener].
+func (b *backlog) Missed() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.gap = true
 }
 
 // Hear implements Listener. It copies the message, because the publisher reuses its buffers.

@@ -82,27 +82,63 @@ type Bus struct {
 	version uint64
 	events  events
 	heeded  atomic.Bool
+	leaving bool // see leave
+
+	// See gaps.go and witness.go.
+	published *wants            // the numbers of all messages that were published here, or that a witness reports in their place; may be nil
+	witnessed map[string]*wants // the numbers that a witness has acknowledged, by target
+	confirmed map[uint32]bool   // the wanted numbers for which a client has a confirmation
+	gaps      *wants            // numbers whose subscribers are about to be disconnected; may be nil
+	forgotten map[string]source // peers that became unreachable, by address
+	contact   time.Time         // of the latest successful call with any peer
+	company   int               // how many peers were up at that time
 }
 
 // New returns a Bus. The caller must close it.
 func New(s Setup) *Bus {
-	b := &Bus{setup: s, process: rand.Uint64(), peers: make(map[string]*peer), times: make(map[uint32]int), version: 1}
+	b := &Bus{
+		setup: s, process: rand.Uint64(), peers: make(map[string]*peer), times: make(map[uint32]int), version: 1,
+		witnessed: make(map[string]*wants), confirmed: make(map[uint32]bool), forgotten: make(map[string]source),
+	}
 	b.news.L = &b.mu
 	b.life, b.end = context.WithCancel(context.Background())
 	b.feed = b.newFeed()
 	return b
 }
 
-// Close stops the Bus and waits for its goroutines. It does nothing if b is nil.
+// Close stops the Bus and waits for its goroutines. It first spends up to one second on delivering queued messages, and
+// on informing the other servers. It does nothing if b is nil.
 func (b *Bus) Close() {
 	if b == nil {
 		return
 	}
+	b.leave(b.life)
 	b.mu.Lock()
 	b.end()
 	b.news.Broadcast()
 	b.mu.Unlock()
 	b.tasks.Wait()
+}
+
+// leave sends the remaining messages, and then informs each peer that there are no more. Otherwise the peers would take
+// the stop for a crash, and disconnect subscribers.
+func (b *Bus) leave(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, prompt)
+	defer cancel()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.leaving || !b.await(ctx, func() bool { return !b.events.telling }) {
+		return
+	}
+	b.leaving = true
+	var called []*peer
+	for _, p := range b.peers {
+		if !p.stopped && !p.lost {
+			p.tell, called = true, append(called, p)
+			b.call(p)
+		}
+	}
+	b.await(ctx, func() bool { return !slices.ContainsFunc(called, func(p *peer) bool { return p.calling }) })
 }
 
 // wake begins to look for others. The caller holds the lock.
@@ -121,18 +157,33 @@ func (b *Bus) run() {
 		b.forget(next)
 		b.meet(next)
 		for _, p := range b.peers {
-			retry := p.down && (len(p.posts) > 0 || slices.Contains(next, p.addr))
-			if retry || time.Now().After(p.next) {
-				p.ask = true
-				b.call(p)
-			}
+			b.check(p, slices.Contains(next, p.addr))
 		}
 		b.mu.Unlock()
+		b.reportGaps()
 		select {
 		case <-time.After(look):
 		case <-b.life.Done():
 			return
 		}
+	}
+}
+
+// check calls a peer if that is due, and notices that it has been down for too long. The caller holds the lock.
+func (b *Bus) check(p *peer, adjacent bool) {
+	retry := p.down && (len(p.posts) > 0 || len(p.announcements) > 0 || adjacent)
+	suspect := p.adjacent && !adjacent && p.published != nil // the ring may have noticed that a publisher has crashed
+	p.adjacent = adjacent
+	if retry || suspect || time.Now().After(p.next) {
+		p.ask = true
+		b.call(p)
+	}
+	due := !p.lost
+	if !p.recheck.IsZero() && time.Now().After(p.recheck) {
+		due, p.recheck = true, time.Time{}
+	}
+	if p.down && due && time.Since(p.failing) > lostAfter {
+		b.lose(p)
 	}
 }
 
@@ -159,15 +210,36 @@ func (b *Bus) around() (addrs []string) {
 // meet gets in touch with processes that are new. The caller holds the lock.
 func (b *Bus) meet(addrs []string) {
 	for _, addr := range addrs {
-		if b.peers[addr] == nil && addr != b.setup.Addr {
-			b.peers[addr] = &peer{addr: addr, ask: true}
-			b.call(b.peers[addr])
+		if addr != b.setup.Addr {
+			b.peerAt(addr)
 		}
 	}
 }
 
+// peerAt returns the peer at another server's address, and calls it if it is new. The caller holds the lock.
+func (b *Bus) peerAt(addr string) *peer {
+	p := b.peers[addr]
+	if p == nil {
+		p = &peer{addr: addr, ask: true, source: b.forgotten[addr], unsure: make(map[uint32]bool), announcements: make(map[route]*wants)}
+		b.peers[addr] = p
+		delete(b.forgotten, addr)
+		b.openSession(p)
+		b.call(p)
+	}
+	return p
+}
+
+// openSession assumes that the peer has received none of the messages so far. The caller holds the lock.
+func (b *Bus) openSession(p *peer) {
+	b.turn++
+	p.session, p.skipped = b.turn, b.published.clone()
+}
+
 // forget gives up the processes that do not answer and that nobody knows any more who does. The caller holds the lock.
 func (b *Bus) forget(next []string) {
+	if b.absent() { // noticeAbsence needs them
+		return
+	}
 	named := make(map[string]bool)
 	for _, addr := range next {
 		named[addr] = true
@@ -178,7 +250,8 @@ func (b *Bus) forget(next []string) {
 		}
 	}
 	for addr, p := range b.peers {
-		if p.down && !p.calling && !named[addr] && time.Since(p.contact) > forgetAfter {
+		if p.down && p.lost && !p.calling && !named[addr] && time.Since(p.contact) > forgetAfter {
+			b.remember(p)
 			delete(b.peers, addr)
 			b.heed()
 		}
@@ -215,20 +288,26 @@ func (b *Bus) enter(ctx context.Context) {
 // until waits until something holds for all processes that answer, or ctx ends. It reports whether it does. The caller
 // holds the lock.
 func (b *Bus) until(ctx context.Context, holds func(p *peer) bool) bool {
+	return b.await(ctx, func() bool {
+		for _, p := range b.peers {
+			if !p.down && !holds(p) {
+				return false
+			}
+		}
+		return true
+	})
+}
+
+// await waits until done returns true or ctx ends, and returns the last result of done. The caller holds the lock.
+func (b *Bus) await(ctx context.Context, done func() bool) bool {
 	defer context.AfterFunc(ctx, func() {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		b.news.Broadcast()
 	})()
 	for {
-		all := true
-		for _, p := range b.peers {
-			if all = p.down || holds(p); !all {
-				break
-			}
-		}
-		if all || ctx.Err() != nil {
-			return all
+		if ok := done(); ok || ctx.Err() != nil {
+			return ok
 		}
 		b.news.Wait()
 	}

@@ -83,9 +83,7 @@ func (b *Bus) Gone(key []byte, expired bool) {
 	}
 	if b.events.bytes > maxLate {
 		for _, m := range messages {
-			for _, number := range numbersOf(m) {
-				b.events.missed = b.events.missed.with(number)
-			}
+			b.events.missed = b.events.missed.with(numbersOf(m)...)
 		}
 		return
 	}
@@ -103,6 +101,7 @@ func (b *Bus) tellEvents() {
 		b.mu.Lock()
 		messages, missed := b.events.messages, b.events.missed
 		b.events = events{telling: len(messages) > 0}
+		b.news.Broadcast() // for leave
 		b.mu.Unlock()
 		if len(messages) == 0 {
 			return
@@ -119,9 +118,10 @@ func (b *Bus) tellEvents() {
 // reportMissed informs the subscribers on all servers that messages with some numbers were never published.
 func (b *Bus) reportMissed(missed *wants) {
 	b.here.reportMissed(missed)
-	numbers := missed.differences(new(wants))
+	numbers := missed.list()
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.published = b.published.with(numbers...)
 	for _, p := range b.peers {
 		p.miss(numbers)
 		b.call(p)

@@ -64,7 +64,7 @@ type News struct {
 
 // Listener is a subscriber. It may have two more methods, to which the rules for Hear apply too:
 //   - EndOfNews() follows each burst of calls of Hear, so that the subscriber can send the messages together.
-//   - Missed() reports that a server has dropped messages that may have been for the subscriber.
+//   - Missed() reports that the subscriber may have missed messages.
 type Listener interface {
 	// Hear is called by the Bus to deliver a message to the subscriber. Hear must not block, and must not add or remove
 	// subscriptions.
@@ -108,6 +108,9 @@ func (h *here) confirm(l Listener, topics []Topic, early *backlog, told func(Top
 		l.Hear(n)
 	}
 	endNews(l)
+	if early.gap {
+		reportGap(l)
+	}
 	return repeated
 }
 
@@ -202,15 +205,19 @@ func (h *here) reportMissed(missed *wants) {
 	defer h.mu.RUnlock()
 	for kind, names := range h.topics {
 		for name, listeners := range names {
-			if !missed.has(Topic{Kind(kind), name}.number()) {
+			if !missed.any(Topic{Kind(kind), name}.numbers()) {
 				continue
 			}
 			for l := range listeners {
-				if l, ok := l.(interface{ Missed() }); ok {
-					l.Missed()
-				}
+				reportGap(l)
 			}
 		}
+	}
+}
+
+func reportGap(l Listener) {
+	if l, ok := l.(interface{ Missed() }); ok {
+		l.Missed()
 	}
 }
 

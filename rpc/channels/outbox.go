@@ -47,6 +47,21 @@ func (p *post) answer(receivers int) {
 	}
 }
 
+// failPosts ends the publishers' wait for all posts to the peer.
+func (p *peer) failPosts() {
+	for _, post := range p.posts {
+		p.fail(post)
+	}
+}
+
+// fail ends the publisher's wait for a post that the peer has not acknowledged.
+func (p *peer) fail(post *post) {
+	if post.of != nil {
+		post.of.leaveBehind(p)
+	}
+	post.answer(0)
+}
+
 // fill adds the first messages and the missed numbers to a new request.
 func (o *outbox) fill(q *chordv1.RelayRequest) {
 	size := 0
@@ -57,9 +72,7 @@ func (o *outbox) fill(q *chordv1.RelayRequest) {
 		}
 		q.Publications = append(q.Publications, post.Publication)
 	}
-	if o.missed != nil {
-		q.Missed = o.missed.differences(new(wants))
-	}
+	q.Missed = o.missed.list()
 	q.Divisible, o.unsettled, o.missed = true, q, nil
 }
 
@@ -79,18 +92,14 @@ func (o *outbox) acknowledge(receivers []uint32) {
 
 // abandonRequest gives up the unsettled request, and leaves its missed numbers to the next one.
 func (o *outbox) abandonRequest() {
-	for _, number := range o.unsettled.GetMissed() {
-		o.missed = o.missed.with(number)
-	}
+	o.missed = o.missed.with(o.unsettled.GetMissed()...)
 	o.unsettled = nil
 }
 
 // reset empties the outbox of a peer that has restarted.
-func (o *outbox) reset() {
-	for _, post := range o.posts {
-		post.answer(0)
-	}
-	*o = outbox{}
+func (p *peer) reset() {
+	p.failPosts()
+	p.outbox = outbox{}
 }
 
 // miss records that the peer will not get a message, which has the given numbers.
@@ -98,6 +107,8 @@ func (p *peer) miss(numbers []uint32) {
 	for _, number := range numbers {
 		if p.version == 0 || p.wants.has(number) {
 			p.missed = p.missed.with(number)
+		} else {
+			p.skipped = p.skipped.with(number)
 		}
 	}
 }
@@ -110,7 +121,7 @@ func (p *peer) drop(selects func(*post) bool) {
 			return false
 		}
 		p.waiting -= post.size()
-		post.answer(0)
+		p.fail(post)
 		p.miss(numbersOf(&Message{Channel: post.GetChannel(), Shard: post.GetShard()}))
 		return true
 	})

@@ -12,7 +12,7 @@ import (
 	"github.com/chordkv/chord/rpc/channels"
 )
 
-// The tests in this file check rule 54: "A healthy ring drops no message for a subscriber that it keeps connected."
+// The tests in this file check rule 54: "A subscriber that has missed an acknowledged message is disconnected."
 
 // gapEar also records when it is told of missed messages. Each delivery to it takes the time cost.
 type gapEar struct {

@@ -3,6 +3,8 @@ package channels
 import (
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -18,23 +20,36 @@ type peer struct {
 	down     bool      // it does not answer: nobody waits for it
 	answered bool      // it has said what its clients want to hear
 	contact  time.Time // of the latest successful call in either direction
+	failing  time.Time // since when it is down
 	next     time.Time
 	pause    time.Duration // between calls while it is down
 	around   []string      // whom it knows
+	adjacent bool          // it is a neighbor in the ring
 	outdated bool          // it runs release ec927ce1; see leaveOut
 
+	// Which messages may have been lost between the two servers; see gaps.go and witness.go.
+	source
+	previous               uint64           // its process before the latest restart; 0 if none is known
+	recheck                time.Time        // when to lose it again, if it is down then; see noteAnnounced
+	session, remoteSession uint64           // this server's and the peer's; see RelayRequest.Session
+	unsure                 map[uint32]bool  // numbers that were confirmed to clients here, although it may not have known of them
+	skipped                *wants           // numbers of messages that it was not sent, until it has acknowledged that; may be nil
+	announcements          map[route]*wants // that it has not acknowledged
+	toldLeaving            bool             // it knows that this server is stopping
+
 	// What its clients want to hear.
-	process uint64
 	turn    uint64 // of its latest call
 	wants   wants
 	version uint64 // of wants; 0: unknown
+	changed bool   // wants has changed since the latest request to it was created
 
 	// What it knows that the clients here want to hear.
 	told, telling wants  // telling is under way
 	knows         uint64 // the version of told; 0: nothing
 
-	calling   bool // a call is under way
-	ask, tell bool // there has to be another: to hear of it and others, or to tell it what is wanted here
+	calling   bool   // a call is under way
+	ask, tell bool   // there has to be another: to hear of it and others, or to tell it what is wanted here
+	called    uint64 // its process when the latest call began
 	outbox
 
 	inbox sync.Mutex // held while what it has sent is delivered
@@ -67,6 +82,7 @@ func (b *Bus) call(p *peer) {
 		for q := b.request(p); q != nil; q = b.request(p) {
 			answer, err := b.send(p.addr, q)
 			b.settle(p, q, answer, err)
+			b.reportGaps()
 		}
 	})
 }
@@ -94,11 +110,16 @@ func (b *Bus) request(p *peer) *chordv1.RelayRequest {
 	if failed && len(p.posts) > 0 && time.Since(p.posts[0].published) > keepFor {
 		p.dropAll()
 	}
-	needed := p.ask || p.tell || !p.down && (len(p.posts) > 0 || p.missed != nil)
+	pending := len(p.posts) > 0 || p.missed != nil || len(p.announcements) > 0 || len(p.unsure) > 0 || b.leaving && !p.toldLeaving
+	needed := p.ask || p.tell || !p.down && pending
 	if !needed || b.life.Err() != nil {
 		p.calling = false
+		if b.leaving {
+			b.news.Broadcast()
+		}
 		return nil
 	}
+	p.called = p.process
 	if p.unsettled != nil { // the same turn keeps the peer from delivering its messages twice
 		return p.unsettled
 	}
@@ -109,10 +130,15 @@ func (b *Bus) request(p *peer) *chordv1.RelayRequest {
 	}
 	q := &chordv1.RelayRequest{
 		Addr: b.setup.Addr, Process: b.process, Turn: b.turn, Ask: p.ask, Unaware: p.version == 0,
-		Wants: &chordv1.Wants{Since: p.knows, Until: b.version, Changed: p.told.differences(&p.telling)},
+		Wants:   &chordv1.Wants{Since: p.knows, Until: b.version, Changed: p.told.differences(&p.telling)},
+		Session: p.session, Unsure: slices.Collect(maps.Keys(p.unsure)), Skipped: p.skipped.common(&p.wants),
+		Announcements: p.pendingAnnouncements(), Leaving: b.leaving && len(p.posts) == 0,
+	}
+	if q.Leaving { // the peer cannot ask later about subscriptions that are still unknown here
+		q.Skipped = p.skipped.list()
 	}
 	p.fill(q)
-	p.ask, p.tell = false, false
+	p.ask, p.tell, p.changed = false, false, false
 	return q
 }
 
@@ -122,40 +148,57 @@ func (b *Bus) settle(p *peer, q *chordv1.RelayRequest, answer *chordv1.RelayResp
 	defer b.mu.Unlock()
 	defer b.news.Broadcast()
 	defer b.heed()
-	if err != nil {
+	superseded := p.called != 0 && answer.GetProcess() == p.called && p.process != p.called // it has restarted since
+	if err != nil || superseded {
 		b.leaveOut(p)
 		return
 	}
 	if p.unsettled == q {
 		p.acknowledge(answer.GetReceivers())
 	}
-	p.contact = time.Now()
+	process := answer.GetProcess()
+	if process == 0 && p.legacy { // such a server identifies itself only in its requests
+		process = p.process
+	}
+	p.toldLeaving = p.toldLeaving || q.GetLeaving()
+	b.identify(p, process, answer.GetSession())
+	b.acknowledgeAnnouncements(p, q.GetAnnouncements())
+	p.published = p.published.with(answer.GetPublished()...)
+	if len(q.GetSkipped()) > 0 && q.GetSession() == p.session && !p.changed { // otherwise more may have been skipped
+		p.skipped = p.skipped.without(q.GetSkipped())
+	}
 	p.down, p.pause, p.next = false, 0, time.Now().Add(greetEvery*time.Duration(max(manyProcesses, len(b.peers)))/manyProcesses)
 	p.told, p.knows = p.telling, q.GetWants().GetUntil()
 	if answer.GetUnaware() {
 		p.knows, p.tell = 0, true
+	} else {
+		b.resolve(p, q, answer)
 	}
 	if q.GetAsk() {
 		p.around = answer.GetAround()
 		b.meet(p.around)
 	}
-	if q.GetUnaware() && answer.GetWants() != nil {
+	// If the peer has sent its subscriptions meanwhile, it relies on this server having exactly that version.
+	if p.version == 0 && answer.GetWants() != nil {
 		p.hear(answer.GetWants())
 	}
+	p.ask = p.ask || p.version == 0 && !q.GetUnaware() // it has restarted
 	p.answered = p.answered || q.GetAsk()
 }
 
 // leaveOut stops waiting for a process until it answers again. Its messages stay queued. The caller holds the lock.
 func (b *Bus) leaveOut(p *peer) {
-	for _, post := range p.posts {
-		post.answer(0)
-	}
+	p.failPosts()
+	delete(b.witnessed, p.addr) // see noteAnnounced
 	// Release ec927ce1 forgets a server as soon as it cannot reach it, and would then deliver a repeated call again.
 	if p.outdated {
 		p.acknowledge(nil)
 	}
 	if len(p.unsettled.GetPublications()) == 0 {
 		p.abandonRequest()
+	}
+	if !p.down {
+		p.failing = time.Now()
 	}
 	p.tell, p.ask = false, !p.down // once more at once
 	p.down, p.knows = true, 0
@@ -167,13 +210,12 @@ func (b *Bus) leaveOut(p *peer) {
 // not known.
 func (p *peer) hear(w *chordv1.Wants) bool {
 	switch {
-	case w.GetSince() == 0 && w.GetUntil() < p.version: // the answer to a call that was overtaken by one from there
-		return true
 	case w.GetSince() == 0:
 		p.wants = wants{}
 	case w.GetSince() != p.version:
 		return false
 	}
+	p.changed = p.changed || p.version != w.GetUntil()
 	p.version = w.GetUntil()
 	for _, number := range w.GetChanged() {
 		if number < allNumbers {

@@ -1,6 +1,7 @@
 package channels
 
 import (
+	"slices"
 	"time"
 
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
@@ -11,6 +12,38 @@ type publishing struct {
 	receivers []int // of each message
 	posts     int   // that have no answer
 	over      chan struct{}
+	numbers   [][]uint32      // of each message
+	behind    map[string]bool // the addresses of the servers that may lack a message; see announceLate
+}
+
+// leaveBehind records that a peer may lack a message when its publisher gets the reply.
+func (p *publishing) leaveBehind(other *peer) {
+	if !other.stopped && !other.legacy {
+		p.addTarget(other.addr)
+	}
+}
+
+func (p *publishing) addTarget(addr string) {
+	if p.behind == nil {
+		p.behind = make(map[string]bool)
+	}
+	p.behind[addr] = true
+}
+
+// wait waits until all posts are answered, or until the deadline.
+func (b *Bus) wait(all *publishing, deadline time.Time) {
+	select {
+	case <-all.over:
+		return
+	default:
+	}
+	timer := time.NewTimer(time.Until(deadline))
+	defer timer.Stop()
+	select {
+	case <-all.over:
+	case <-timer.C:
+	case <-b.life.Done():
+	}
 }
 
 // answered takes in how many clients of a process have got a message.
@@ -28,23 +61,29 @@ func (p *publishing) answered(i, receivers int) {
 // that server's subscribers. Those subscribers receive the messages late or, if the server stays behind, not at all;
 // see [Listener].
 func (b *Bus) Publish(messages []*Message) (receivers []int) {
-	ctx, cancel := b.promptly()
-	defer cancel()
-	b.enter(ctx)
-	all := &publishing{receivers: make([]int, len(messages)), over: make(chan struct{})}
+	deadline := time.Now().Add(prompt)
+	b.enter(b.life)
+	all := &publishing{receivers: make([]int, len(messages)), over: make(chan struct{}), numbers: make([][]uint32, len(messages))}
+	for i, m := range messages {
+		all.numbers[i] = numbersOf(m)
+	}
 	b.post(all, messages)
 	here, topics := make([]int, len(messages)), make(burst)
 	for i, m := range messages {
 		here[i] = b.deliver(b.setup.Addr, m, topics)
 	}
 	b.here.endBurst(topics)
-	select {
-	case <-all.over:
-	case <-ctx.Done():
-	}
+	b.wait(all, deadline.Add(-witnessTime))
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if all.posts > 0 {
+		b.markSlowPeers(all)
+	}
+	b.announceLate(all)
+	if all.posts > 0 {
+		b.mu.Unlock()
+		b.wait(all, deadline)
+		b.mu.Lock()
 		b.giveUp(all)
 	}
 	for i := range here {
@@ -66,10 +105,12 @@ func (b *Bus) post(all *publishing, messages []*Message) {
 	now := time.Now()
 	for i, m := range messages {
 		var posted *chordv1.Publication
-		numbers := numbersOf(m)
+		numbers := all.numbers[i]
+		b.published = b.published.with(numbers...)
 		for _, p := range b.peers {
 			unknown := p.version == 0 && !p.down // it has yet to report its subscriptions
 			if !unknown && !p.wantsAny(numbers) {
+				p.skipped = p.skipped.with(numbers...)
 				continue
 			}
 			if p.down && p.waiting > maxKept {
@@ -88,12 +129,26 @@ func (b *Bus) post(all *publishing, messages []*Message) {
 		}
 	}
 	for _, p := range b.peers {
-		if len(p.posts) > 0 && !p.down {
+		if p.down {
+			all.leaveBehind(p)
+		} else if len(p.posts) > 0 {
 			b.call(p)
 		}
 	}
+	if len(b.forgotten) > 0 {
+		all.addTarget(unreachable)
+	}
 	if all.posts == 0 {
 		close(all.over)
+	}
+}
+
+// markSlowPeers records which peers have not acknowledged all of the messages yet. The caller holds the lock.
+func (b *Bus) markSlowPeers(all *publishing) {
+	for _, p := range b.peers {
+		if slices.ContainsFunc(p.posts, func(waits *post) bool { return waits.of == all }) {
+			all.leaveBehind(p)
+		}
 	}
 }
 

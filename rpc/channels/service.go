@@ -37,11 +37,7 @@ func (b *Bus) Relay(_ context.Context, q *chordv1.RelayRequest) (*chordv1.RelayR
 	if q.GetAsk() {
 		answer.Around = b.around()
 	}
-	var missed *wants
-	for _, number := range q.GetMissed() {
-		missed = missed.with(number % allNumbers)
-	}
-	b.here.reportMissed(missed)
+	b.reportGaps()
 	began, topics := time.Now(), make(burst)
 	defer b.here.endBurst(topics)
 	for i, m := range q.GetPublications() {
@@ -55,6 +51,7 @@ func (b *Bus) Relay(_ context.Context, q *chordv1.RelayRequest) (*chordv1.RelayR
 			b.unwanted(p, told)
 		}
 	}
+	b.notePublisher(p, topics)
 	p.last = relayed{process: q.GetProcess(), turn: q.GetTurn(), response: answer}
 	return answer, nil
 }
@@ -67,32 +64,42 @@ func (b *Bus) caller(addr string) (*peer, error) {
 		return nil, node.ErrNotReady
 	}
 	b.wake()
-	b.meet([]string{addr})
-	return b.peers[addr], nil
+	return b.peerAt(addr), nil
 }
 
 // take takes in what a process wants, and says what is wanted here if it asks.
 func (b *Bus) take(p *peer, q *chordv1.RelayRequest) (*chordv1.RelayResponse, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if p.process != q.GetProcess() {
-		if p.process != 0 && p.down { // its clients have reconnected, and must not get old messages
-			p.reset()
-		}
-		p.process, p.turn, p.version = q.GetProcess(), 0, 0
-	}
-	defer b.heed()
-	if q.GetTurn() <= p.turn {
+	if p.process == q.GetProcess() && q.GetTurn() <= p.turn {
 		return nil, errLate
 	}
-	p.turn, p.contact, p.outdated = q.GetTurn(), time.Now(), !q.GetDivisible()
-	answer := &chordv1.RelayResponse{Unaware: !p.hear(q.GetWants())}
-	if p.down { // it is there, after all
+	// A request from before a restart must not look like another restart. A response tells which process is running.
+	if p.previous != 0 && p.previous == q.GetProcess() {
+		p.ask = true
+		b.call(p)
+		return nil, errLate
+	}
+	defer b.heed()
+	b.identify(p, q.GetProcess(), q.GetSession())
+	p.turn, p.outdated, p.stopped = q.GetTurn(), !q.GetDivisible(), p.stopped || q.GetLeaving()
+	answer := &chordv1.RelayResponse{
+		Unaware: !p.hear(q.GetWants()), Process: b.process, Session: p.session,
+		Skipped: p.skipped.among(q.GetUnsure()), Published: b.published.among(q.GetWants().GetChanged()),
+	}
+	b.gaps = b.gaps.with(q.GetMissed()...)
+	b.checkSkipped(p, q.GetSkipped())
+	for _, a := range q.GetAnnouncements() {
+		b.takeAnnouncement(a)
+	}
+	if p.down && !p.stopped { // it is there, after all
 		p.down, p.pause, p.ask = false, 0, true
+	}
+	if p.ask || len(p.unsure) > 0 {
 		b.call(p)
 	}
 	if q.GetUnaware() {
-		answer.Wants = &chordv1.Wants{Until: b.version, Changed: b.wants.differences(new(wants))}
+		answer.Wants = &chordv1.Wants{Until: b.version, Changed: b.wants.list()}
 	}
 	return answer, nil
 }

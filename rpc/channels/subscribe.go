@@ -62,7 +62,7 @@ func (b *Bus) want(topics []Topic) (wanted []uint32) {
 	return wanted
 }
 
-// announce waits until all reachable peers know that the numbers are wanted here.
+// announce waits until all reachable peers know that the numbers are wanted here, and records which peers do not.
 func (b *Bus) announce(ctx context.Context, wanted []uint32) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -81,6 +81,7 @@ func (b *Bus) announce(ctx context.Context, wanted []uint32) {
 		}
 	}
 	b.until(ctx, know)
+	b.doubt(wanted)
 }
 
 // unwant forgets that a topic was wanted. The others hear of it with the next call: until then they may send what
@@ -91,6 +92,10 @@ func (b *Bus) unwant(t Topic) {
 	for _, n := range t.numbers() {
 		if b.times[n]--; b.times[n] == 0 {
 			delete(b.times, n)
+			delete(b.confirmed, n)
+			for _, p := range b.peers {
+				delete(p.unsure, n)
+			}
 			b.wants.change(n)
 			b.version++
 		}

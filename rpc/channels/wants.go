@@ -15,18 +15,73 @@ const (
 // has nobody to give it to.
 type wants [(allNumbers + 63) / 64]uint64
 
-func (w *wants) has(number uint32) bool { return w[number/64]&(1<<(number%64)) != 0 }
+// has reports whether w, which may be nil, contains a number.
+func (w *wants) has(number uint32) bool { return w != nil && w[number/64]&(1<<(number%64)) != 0 }
 
 // change takes a number in, or out.
 func (w *wants) change(number uint32) { w[number/64] ^= 1 << (number % 64) }
 
-// with adds a number, and returns w. If w is nil, it returns a new set.
-func (w *wants) with(number uint32) *wants {
-	if w == nil {
-		w = new(wants)
+// with adds numbers, and returns w. If w is nil and there are numbers, it returns a new set. It ignores numbers that are
+// out of range, which only a faulty peer sends.
+func (w *wants) with(list ...uint32) *wants {
+	for _, number := range list {
+		if number >= allNumbers {
+			continue
+		}
+		if w == nil {
+			w = new(wants)
+		}
+		w[number/64] |= 1 << (number % 64)
 	}
-	w[number/64] |= 1 << (number % 64)
 	return w
+}
+
+// without removes numbers from w, which may be nil. It returns w, or nil if no number is left.
+func (w *wants) without(list []uint32) *wants {
+	for _, number := range list {
+		if w.has(number) {
+			w.change(number)
+		}
+	}
+	if w == nil || *w == (wants{}) {
+		return nil
+	}
+	return w
+}
+
+// clone returns a copy of w, which may be nil.
+func (w *wants) clone() *wants {
+	if w == nil {
+		return nil
+	}
+	copied := *w
+	return &copied
+}
+
+// list returns the numbers of w, which may be nil.
+func (w *wants) list() []uint32 { return w.common(w) }
+
+// common returns the numbers that both sets have. w may be nil.
+func (w *wants) common(other *wants) (list []uint32) {
+	if w == nil {
+		return nil
+	}
+	for i, word := range w {
+		for word &= other[i]; word != 0; word &= word - 1 {
+			list = append(list, uint32(i*64+bits.TrailingZeros64(word)))
+		}
+	}
+	return list
+}
+
+// among returns those numbers of a peer's list that w has. w may be nil.
+func (w *wants) among(list []uint32) (found []uint32) {
+	for _, number := range list {
+		if number < allNumbers && w.has(number) {
+			found = append(found, number)
+		}
+	}
+	return found
 }
 
 // differences returns the numbers that only one of the two has.

@@ -33,7 +33,17 @@ type RelayRequest struct {
 	// The callee may deliver only the first publications, and then returns fewer receivers. The caller sends the rest again.
 	Divisible bool `protobuf:"varint,8,opt,name=divisible,proto3" json:"divisible,omitempty"`
 	// The numbers (see Wants) for which the caller has dropped messages. The callee disconnects their subscribers.
-	Missed        []uint32 `protobuf:"varint,9,rep,packed,name=missed,proto3" json:"missed,omitempty"`
+	Missed []uint32 `protobuf:"varint,9,rep,packed,name=missed,proto3" json:"missed,omitempty"`
+	// Increases whenever the caller discards what it knew about the callee. Older servers send 0, and ignore the
+	// following fields.
+	Session uint64 `protobuf:"varint,10,opt,name=session,proto3" json:"session,omitempty"`
+	// Numbers to which clients of the caller have subscribed, although the callee may not have known it.
+	Unsure []uint32 `protobuf:"varint,11,rep,packed,name=unsure,proto3" json:"unsure,omitempty"`
+	// Numbers on which the caller has published messages that it did not send, because it knew of no subscriber. The
+	// callee disconnects the subscribers of those that it is unsure of.
+	Skipped       []uint32        `protobuf:"varint,12,rep,packed,name=skipped,proto3" json:"skipped,omitempty"`
+	Announcements []*Announcement `protobuf:"bytes,13,rep,name=announcements,proto3" json:"announcements,omitempty"`
+	Leaving       bool            `protobuf:"varint,14,opt,name=leaving,proto3" json:"leaving,omitempty"` // the caller is stopping, and has delivered or reported all of its messages
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -131,12 +141,51 @@ func (x *RelayRequest) GetMissed() []uint32 {
 	return nil
 }
 
+func (x *RelayRequest) GetSession() uint64 {
+	if x != nil {
+		return x.Session
+	}
+	return 0
+}
+
+func (x *RelayRequest) GetUnsure() []uint32 {
+	if x != nil {
+		return x.Unsure
+	}
+	return nil
+}
+
+func (x *RelayRequest) GetSkipped() []uint32 {
+	if x != nil {
+		return x.Skipped
+	}
+	return nil
+}
+
+func (x *RelayRequest) GetAnnouncements() []*Announcement {
+	if x != nil {
+		return x.Announcements
+	}
+	return nil
+}
+
+func (x *RelayRequest) GetLeaving() bool {
+	if x != nil {
+		return x.Leaving
+	}
+	return false
+}
+
 type RelayResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Unaware       bool                   `protobuf:"varint,1,opt,name=unaware,proto3" json:"unaware,omitempty"`            // the request's wants was a delta from a version that the callee does not have
 	Wants         *Wants                 `protobuf:"bytes,2,opt,name=wants,proto3" json:"wants,omitempty"`                 // the callee's complete subscriptions, if requested
 	Around        []string               `protobuf:"bytes,3,rep,name=around,proto3" json:"around,omitempty"`               // addresses of the callee's neighbors, if requested
 	Receivers     []uint32               `protobuf:"varint,4,rep,packed,name=receivers,proto3" json:"receivers,omitempty"` // number of receivers of each publication
+	Process       uint64                 `protobuf:"fixed64,5,opt,name=process,proto3" json:"process,omitempty"`           // the callee's, as in RelayRequest; 0 from older servers
+	Session       uint64                 `protobuf:"varint,6,opt,name=session,proto3" json:"session,omitempty"`            // the callee's, as in RelayRequest
+	Skipped       []uint32               `protobuf:"varint,7,rep,packed,name=skipped,proto3" json:"skipped,omitempty"`     // as in RelayRequest, but only among the request's unsure numbers
+	Published     []uint32               `protobuf:"varint,8,rep,packed,name=published,proto3" json:"published,omitempty"` // those of the changed numbers in the request's wants on which the callee has published
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -199,6 +248,104 @@ func (x *RelayResponse) GetReceivers() []uint32 {
 	return nil
 }
 
+func (x *RelayResponse) GetProcess() uint64 {
+	if x != nil {
+		return x.Process
+	}
+	return 0
+}
+
+func (x *RelayResponse) GetSession() uint64 {
+	if x != nil {
+		return x.Session
+	}
+	return 0
+}
+
+func (x *RelayResponse) GetSkipped() []uint32 {
+	if x != nil {
+		return x.Skipped
+	}
+	return nil
+}
+
+func (x *RelayResponse) GetPublished() []uint32 {
+	if x != nil {
+		return x.Published
+	}
+	return nil
+}
+
+// Announcement tells a server on which numbers a publisher that cannot reach it has published. A third server, the
+// witness, stores and forwards it, so that it survives a crash of the publisher.
+type Announcement struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Publisher     string                 `protobuf:"bytes,1,opt,name=publisher,proto3" json:"publisher,omitempty"`     // address of the publisher's server
+	Process       uint64                 `protobuf:"fixed64,2,opt,name=process,proto3" json:"process,omitempty"`       // the publisher's, as in RelayRequest
+	Target        string                 `protobuf:"bytes,3,opt,name=target,proto3" json:"target,omitempty"`           // address of the server to inform; empty for all servers that the witness cannot reach
+	Numbers       []uint32               `protobuf:"varint,4,rep,packed,name=numbers,proto3" json:"numbers,omitempty"` // see Wants
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Announcement) Reset() {
+	*x = Announcement{}
+	mi := &file_chord_v1_channels_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Announcement) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Announcement) ProtoMessage() {}
+
+func (x *Announcement) ProtoReflect() protoreflect.Message {
+	mi := &file_chord_v1_channels_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Announcement.ProtoReflect.Descriptor instead.
+func (*Announcement) Descriptor() ([]byte, []int) {
+	return file_chord_v1_channels_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Announcement) GetPublisher() string {
+	if x != nil {
+		return x.Publisher
+	}
+	return ""
+}
+
+func (x *Announcement) GetProcess() uint64 {
+	if x != nil {
+		return x.Process
+	}
+	return 0
+}
+
+func (x *Announcement) GetTarget() string {
+	if x != nil {
+		return x.Target
+	}
+	return ""
+}
+
+func (x *Announcement) GetNumbers() []uint32 {
+	if x != nil {
+		return x.Numbers
+	}
+	return nil
+}
+
 // Wants describes how a server's set of subscriptions has changed. Each channel or pattern prefix is represented by a
 // number.
 type Wants struct {
@@ -212,7 +359,7 @@ type Wants struct {
 
 func (x *Wants) Reset() {
 	*x = Wants{}
-	mi := &file_chord_v1_channels_proto_msgTypes[2]
+	mi := &file_chord_v1_channels_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -224,7 +371,7 @@ func (x *Wants) String() string {
 func (*Wants) ProtoMessage() {}
 
 func (x *Wants) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_channels_proto_msgTypes[2]
+	mi := &file_chord_v1_channels_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -237,7 +384,7 @@ func (x *Wants) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wants.ProtoReflect.Descriptor instead.
 func (*Wants) Descriptor() ([]byte, []int) {
-	return file_chord_v1_channels_proto_rawDescGZIP(), []int{2}
+	return file_chord_v1_channels_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Wants) GetSince() uint64 {
@@ -275,7 +422,7 @@ type Publication struct {
 
 func (x *Publication) Reset() {
 	*x = Publication{}
-	mi := &file_chord_v1_channels_proto_msgTypes[3]
+	mi := &file_chord_v1_channels_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -287,7 +434,7 @@ func (x *Publication) String() string {
 func (*Publication) ProtoMessage() {}
 
 func (x *Publication) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_channels_proto_msgTypes[3]
+	mi := &file_chord_v1_channels_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -300,7 +447,7 @@ func (x *Publication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Publication.ProtoReflect.Descriptor instead.
 func (*Publication) Descriptor() ([]byte, []int) {
-	return file_chord_v1_channels_proto_rawDescGZIP(), []int{3}
+	return file_chord_v1_channels_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Publication) GetChannel() []byte {
@@ -344,7 +491,7 @@ type SubscriptionsRequest struct {
 
 func (x *SubscriptionsRequest) Reset() {
 	*x = SubscriptionsRequest{}
-	mi := &file_chord_v1_channels_proto_msgTypes[4]
+	mi := &file_chord_v1_channels_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -356,7 +503,7 @@ func (x *SubscriptionsRequest) String() string {
 func (*SubscriptionsRequest) ProtoMessage() {}
 
 func (x *SubscriptionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_channels_proto_msgTypes[4]
+	mi := &file_chord_v1_channels_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -369,7 +516,7 @@ func (x *SubscriptionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubscriptionsRequest.ProtoReflect.Descriptor instead.
 func (*SubscriptionsRequest) Descriptor() ([]byte, []int) {
-	return file_chord_v1_channels_proto_rawDescGZIP(), []int{4}
+	return file_chord_v1_channels_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *SubscriptionsRequest) GetKind() uint32 {
@@ -419,7 +566,7 @@ type SubscriptionsResponse struct {
 
 func (x *SubscriptionsResponse) Reset() {
 	*x = SubscriptionsResponse{}
-	mi := &file_chord_v1_channels_proto_msgTypes[5]
+	mi := &file_chord_v1_channels_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -431,7 +578,7 @@ func (x *SubscriptionsResponse) String() string {
 func (*SubscriptionsResponse) ProtoMessage() {}
 
 func (x *SubscriptionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_channels_proto_msgTypes[5]
+	mi := &file_chord_v1_channels_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -444,7 +591,7 @@ func (x *SubscriptionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubscriptionsResponse.ProtoReflect.Descriptor instead.
 func (*SubscriptionsResponse) Descriptor() ([]byte, []int) {
-	return file_chord_v1_channels_proto_rawDescGZIP(), []int{5}
+	return file_chord_v1_channels_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *SubscriptionsResponse) GetNames() [][]byte {
@@ -479,7 +626,7 @@ var File_chord_v1_channels_proto protoreflect.FileDescriptor
 
 const file_chord_v1_channels_proto_rawDesc = "" +
 	"\n" +
-	"\x17chord/v1/channels.proto\x12\bchord.v1\"\x94\x02\n" +
+	"\x17chord/v1/channels.proto\x12\bchord.v1\"\xb8\x03\n" +
 	"\fRelayRequest\x12\x12\n" +
 	"\x04addr\x18\x01 \x01(\tR\x04addr\x12\x18\n" +
 	"\aprocess\x18\x02 \x01(\x06R\aprocess\x12\x12\n" +
@@ -489,12 +636,27 @@ const file_chord_v1_channels_proto_rawDesc = "" +
 	"\aunaware\x18\x06 \x01(\bR\aunaware\x129\n" +
 	"\fpublications\x18\a \x03(\v2\x15.chord.v1.PublicationR\fpublications\x12\x1c\n" +
 	"\tdivisible\x18\b \x01(\bR\tdivisible\x12\x16\n" +
-	"\x06missed\x18\t \x03(\rR\x06missed\"\x86\x01\n" +
+	"\x06missed\x18\t \x03(\rR\x06missed\x12\x18\n" +
+	"\asession\x18\n" +
+	" \x01(\x04R\asession\x12\x16\n" +
+	"\x06unsure\x18\v \x03(\rR\x06unsure\x12\x18\n" +
+	"\askipped\x18\f \x03(\rR\askipped\x12<\n" +
+	"\rannouncements\x18\r \x03(\v2\x16.chord.v1.AnnouncementR\rannouncements\x12\x18\n" +
+	"\aleaving\x18\x0e \x01(\bR\aleaving\"\xf2\x01\n" +
 	"\rRelayResponse\x12\x18\n" +
 	"\aunaware\x18\x01 \x01(\bR\aunaware\x12%\n" +
 	"\x05wants\x18\x02 \x01(\v2\x0f.chord.v1.WantsR\x05wants\x12\x16\n" +
 	"\x06around\x18\x03 \x03(\tR\x06around\x12\x1c\n" +
-	"\treceivers\x18\x04 \x03(\rR\treceivers\"M\n" +
+	"\treceivers\x18\x04 \x03(\rR\treceivers\x12\x18\n" +
+	"\aprocess\x18\x05 \x01(\x06R\aprocess\x12\x18\n" +
+	"\asession\x18\x06 \x01(\x04R\asession\x12\x18\n" +
+	"\askipped\x18\a \x03(\rR\askipped\x12\x1c\n" +
+	"\tpublished\x18\b \x03(\rR\tpublished\"x\n" +
+	"\fAnnouncement\x12\x1c\n" +
+	"\tpublisher\x18\x01 \x01(\tR\tpublisher\x12\x18\n" +
+	"\aprocess\x18\x02 \x01(\x06R\aprocess\x12\x16\n" +
+	"\x06target\x18\x03 \x01(\tR\x06target\x12\x18\n" +
+	"\anumbers\x18\x04 \x03(\rR\anumbers\"M\n" +
 	"\x05Wants\x12\x14\n" +
 	"\x05since\x18\x01 \x01(\x04R\x05since\x12\x14\n" +
 	"\x05until\x18\x02 \x01(\x04R\x05until\x12\x18\n" +
@@ -531,28 +693,30 @@ func file_chord_v1_channels_proto_rawDescGZIP() []byte {
 	return file_chord_v1_channels_proto_rawDescData
 }
 
-var file_chord_v1_channels_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_chord_v1_channels_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_chord_v1_channels_proto_goTypes = []any{
 	(*RelayRequest)(nil),          // 0: chord.v1.RelayRequest
 	(*RelayResponse)(nil),         // 1: chord.v1.RelayResponse
-	(*Wants)(nil),                 // 2: chord.v1.Wants
-	(*Publication)(nil),           // 3: chord.v1.Publication
-	(*SubscriptionsRequest)(nil),  // 4: chord.v1.SubscriptionsRequest
-	(*SubscriptionsResponse)(nil), // 5: chord.v1.SubscriptionsResponse
+	(*Announcement)(nil),          // 2: chord.v1.Announcement
+	(*Wants)(nil),                 // 3: chord.v1.Wants
+	(*Publication)(nil),           // 4: chord.v1.Publication
+	(*SubscriptionsRequest)(nil),  // 5: chord.v1.SubscriptionsRequest
+	(*SubscriptionsResponse)(nil), // 6: chord.v1.SubscriptionsResponse
 }
 var file_chord_v1_channels_proto_depIdxs = []int32{
-	2, // 0: chord.v1.RelayRequest.wants:type_name -> chord.v1.Wants
-	3, // 1: chord.v1.RelayRequest.publications:type_name -> chord.v1.Publication
-	2, // 2: chord.v1.RelayResponse.wants:type_name -> chord.v1.Wants
-	0, // 3: chord.v1.ChannelService.Relay:input_type -> chord.v1.RelayRequest
-	4, // 4: chord.v1.ChannelService.Subscriptions:input_type -> chord.v1.SubscriptionsRequest
-	1, // 5: chord.v1.ChannelService.Relay:output_type -> chord.v1.RelayResponse
-	5, // 6: chord.v1.ChannelService.Subscriptions:output_type -> chord.v1.SubscriptionsResponse
-	5, // [5:7] is the sub-list for method output_type
-	3, // [3:5] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	3, // 0: chord.v1.RelayRequest.wants:type_name -> chord.v1.Wants
+	4, // 1: chord.v1.RelayRequest.publications:type_name -> chord.v1.Publication
+	2, // 2: chord.v1.RelayRequest.announcements:type_name -> chord.v1.Announcement
+	3, // 3: chord.v1.RelayResponse.wants:type_name -> chord.v1.Wants
+	0, // 4: chord.v1.ChannelService.Relay:input_type -> chord.v1.RelayRequest
+	5, // 5: chord.v1.ChannelService.Subscriptions:input_type -> chord.v1.SubscriptionsRequest
+	1, // 6: chord.v1.ChannelService.Relay:output_type -> chord.v1.RelayResponse
+	6, // 7: chord.v1.ChannelService.Subscriptions:output_type -> chord.v1.SubscriptionsResponse
+	6, // [6:8] is the sub-list for method output_type
+	4, // [4:6] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_chord_v1_channels_proto_init() }
@@ -566,7 +730,7 @@ func file_chord_v1_channels_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chord_v1_channels_proto_rawDesc), len(file_chord_v1_channels_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

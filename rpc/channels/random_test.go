@@ -1,0 +1,175 @@
+package channels_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chordkv/chord/internal/testutil/testtier"
+	"github.com/chordkv/chord/rpc/channels"
+)
+
+// TestRandomFaults checks rule 54 in rings that go through a series of outages. In each outage, a server is paused or
+// the network is partitioned, clients subscribe and publish, and one server may crash or stop.
+func TestRandomFaults(t *testing.T) {
+	for seed := range uint64(testtier.Pick(10, 1000)) {
+		inCluster(t, fmt.Sprint("seed=", seed), 3+int(seed%3), func(c *cluster) {
+			r := &trial{cluster: c, rand: rand.New(rand.NewPCG(seed, 0))}
+			for i := range len(c.servers) {
+				r.addrs = append(r.addrs, string(rune('a'+i)))
+			}
+			for i := 0; i < 3 && !c.t.Failed(); i++ {
+				r.outage()
+			}
+		})
+	}
+}
+
+// trial is one run of TestRandomFaults.
+type trial struct {
+	*cluster
+	rand  *rand.Rand
+	addrs []string
+
+	began            time.Time // of the latest outage
+	paused, isolated string    // addresses, or empty
+	clients          []subscription
+	messages         []acknowledged
+}
+
+// subscription is a client whose subscription has been confirmed.
+type subscription struct {
+	*client
+	writtenOff string // the address of a server that had been isolated for so long that it counted as crashed
+}
+
+// acknowledged is a message for which Publish has returned.
+type acknowledged struct {
+	channels.Message
+	by       *server
+	audience int  // how many of trial.clients had subscribed before
+	isolated bool // its server could reach no other
+}
+
+func pick[T any](r *trial, options ...T) T { return options[r.rand.IntN(len(options))] }
+
+func (r *trial) logf(format string, args ...any) {
+	r.t.Logf("%s %s", time.Now().Format("04:05.000"), fmt.Sprintf(format, args...))
+}
+
+func (r *trial) outage() {
+	quiet := subscribeAll(r.at(pick(r, r.addrs...)), "quiet")
+	r.work(8, 0)
+	r.began = time.Now()
+	r.breakSomething()
+	longest := pick(r, time.Second, 5*time.Second, 40*time.Second)
+	r.work(10, longest)
+	victim := r.at(pick(r, r.addrs...))
+	if n := len(r.messages); n > 0 && r.rand.IntN(2) == 0 {
+		victim = r.messages[n-1].by
+	}
+	r.end(victim)
+	r.logf("heal")
+	r.heal()
+	short := time.Since(r.began) < 15*time.Second
+	// Returning servers find each other within 11 s, and only then does the detection begin.
+	time.Sleep(11*time.Second + detection)
+	r.check()
+	r.paused, r.isolated = "", ""
+	if short && quiet.clients[0].server.alive() {
+		quiet.areConnected()
+	}
+	if !r.at(victim.addr).alive() {
+		r.start(victim.addr)
+		time.Sleep(2 * time.Second)
+	}
+}
+
+func (r *trial) breakSomething() {
+	order := slices.Clone(r.addrs)
+	r.rand.Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })
+	switch kind := r.rand.IntN(4); {
+	case kind == 0:
+		r.logf("pause %s", order[0])
+		r.paused = order[0]
+		r.at(r.paused).pause()
+	case kind == 1:
+		r.logf("cut the link %v", order[:2])
+		r.cutLink(order[0], order[1])
+	case kind == 2 && len(order) > 3:
+		r.logf("partition %v", order[:2])
+		r.partition(order[:2]...)
+	default:
+		r.logf("isolate %s", order[0])
+		r.isolated = order[0]
+		r.partition(r.isolated)
+	}
+}
+
+// end may crash or stop a server, and may start it again.
+func (r *trial) end(victim *server) {
+	switch kind := r.rand.IntN(4); {
+	case kind == 0 || !victim.alive():
+		return
+	case kind == 1 && victim.addr != r.paused:
+		r.logf("stop %s", victim.addr)
+		victim.stop()
+	default:
+		r.logf("crash %s", victim.addr)
+		victim.crash()
+	}
+	if r.rand.IntN(2) == 0 {
+		r.logf("start %s", victim.addr)
+		r.start(victim.addr)
+		r.work(3, time.Second)
+	}
+}
+
+// work subscribes and publishes, with random delays up to longest.
+func (r *trial) work(steps int, longest time.Duration) {
+	for range steps {
+		if r.rand.IntN(2) == 0 {
+			time.Sleep(time.Duration(r.rand.Int64N(int64(longest) + 1)))
+		}
+		s, name := r.at(pick(r, r.addrs...)), pick(r, "u", "v", "w")
+		if s.addr == r.paused {
+			continue
+		}
+		if r.rand.IntN(2) == 0 {
+			topic := pick(r, channels.Topic{Name: name}, channels.Topic{Kind: channels.Pattern, Name: name + "*"}, channels.Topic{Kind: channels.Shard, Name: name})
+			r.logf("subscribe to %v on %s", topic, s.addr)
+			c := subscription{client: s.subscribe(topic)}
+			if time.Since(r.began) > 14*time.Second {
+				c.writtenOff = r.isolated
+			}
+			r.clients = append(r.clients, c)
+			continue
+		}
+		m := channels.Message{Channel: []byte(name), Text: fmt.Append(nil, len(r.messages)), Shard: r.rand.IntN(3) == 0}
+		r.logf("publish %s to %s on %s, shard=%t", m.Text, name, s.addr, m.Shard)
+		s.bus.Publish([]*channels.Message{&m})
+		r.messages = append(r.messages, acknowledged{Message: m, by: s, audience: len(r.clients), isolated: s.addr == r.isolated})
+	}
+}
+
+func (r *trial) check() {
+	for i, m := range r.messages {
+		usedBefore := slices.ContainsFunc(r.messages[:i], func(old acknowledged) bool {
+			return old.by == m.by && !old.isolated && old.Shard == m.Shard && string(old.Channel) == string(m.Channel)
+		})
+		for _, c := range r.clients[:m.audience] {
+			matches := strings.HasPrefix(c.topic.Name, string(m.Channel)) && m.Shard == (c.topic.Kind == channels.Shard)
+			if !matches || !c.server.alive() || !c.connected() || c.got(string(m.Text)) {
+				continue
+			}
+			// The exception of rule 54: a server that ends while it is isolated looks like one that ended before.
+			excepted := m.isolated && !m.by.alive() && (!usedBefore || c.writtenOff == m.by.addr)
+			if !excepted {
+				r.t.Fatalf("%v has missed message %s, and is still connected", c, m.Text)
+			}
+		}
+	}
+}
