@@ -32,7 +32,8 @@ type server struct {
 	addr    string
 	bus     *channels.Bus
 	dead    bool
-	resumed chan struct{} // nil unless it is paused
+	sent    *chordv1.RelayRequest // its latest request
+	resumed chan struct{}         // nil unless it is paused
 }
 
 func newCluster(t *testing.T, size int) *cluster {
@@ -152,7 +153,7 @@ func (s *server) Relay(ctx context.Context, addr string, q *chordv1.RelayRequest
 		return nil, errAway
 	}
 	var legacy bool
-	s.locked(func() { s.calls, legacy = s.calls+1, s.legacy == s.addr || s.legacy == addr })
+	s.locked(func() { s.calls, s.sent, legacy = s.calls+1, q, s.legacy == s.addr || s.legacy == addr })
 	if legacy {
 		q = &chordv1.RelayRequest{
 			Addr: q.Addr, Process: q.Process, Turn: q.Turn, Wants: q.Wants, Ask: q.Ask, Unaware: q.Unaware,

@@ -104,6 +104,13 @@ func TestPublisherCrashes(t *testing.T) {
 			time.Sleep(time.Second)
 			return subscribeAll(a, "news")
 		},
+		"subscribed much later over a cut link": func(c *cluster, a, b *server) audience {
+			c.cutLink("a", "b")
+			time.Sleep(detection)
+			b.publishAll("news", "0")
+			time.Sleep(detection)
+			return subscribeAll(a, "news")
+		},
 		"first message, late in a partition": func(c *cluster, a, _ *server) audience {
 			c.partition("b", "c")
 			time.Sleep(detection)
@@ -193,23 +200,33 @@ func TestRestartDuringLongPartition(t *testing.T) {
 	})
 }
 
-// The requests of the crashed and of the restarted process may reach a paused server in any order.
-func TestRestartDuringPause(t *testing.T) {
-	inCluster(t, "", 3, func(c *cluster) {
-		news, quiet := subscribeAll(c.at("a"), "news"), subscribeAll(c.at("a"), "quiet")
+// A request of the crashed process can arrive after those of the restarted one, for example at a server that was paused.
+func TestRequestFromBeforeRestart(t *testing.T) {
+	inCluster(t, "", 2, func(c *cluster) {
+		quiet, crashed := subscribeAll(c.at("a"), "quiet"), c.at("b")
 		time.Sleep(time.Second)
-		c.at("a").pause()
-		for range 8 {
-			c.at("b").publishAll("news", "1")
-			time.Sleep(500 * time.Millisecond)
+		crashed.crash()
+		c.start("b").publishAll("news", "1")
+		if _, err := c.at("a").bus.Relay(c.t.Context(), crashed.sent); err == nil {
+			t.Error("the request was served")
 		}
-		c.at("b").crash()
-		c.start("b")
-		time.Sleep(3 * time.Second)
-		c.heal()
 		time.Sleep(detection)
-		news.areDisconnected()
 		quiet.areConnected()
+	})
+}
+
+// A gap also counts while SUBSCRIBE still waits for a slow server, because messages are already collected then.
+func TestGapBeforeConfirmation(t *testing.T) {
+	inCluster(t, "", 3, func(c *cluster) {
+		c.at("b").publishAll("news", "0")
+		time.Sleep(100 * time.Millisecond) // until no call to c is in flight, for which Close would wait
+		c.at("c").pause()
+		c.tasks.Go(func() {
+			time.Sleep(100 * time.Millisecond)
+			c.at("b").crash()
+			c.start("b").bus.Publish(nil)
+		})
+		audience{c.t, []*client{c.at("a").subscribe(channels.Topic{Name: "news"})}}.areDisconnected()
 	})
 }
 
@@ -260,6 +277,14 @@ func TestMissedNotifications(t *testing.T) {
 		subscribeAll(c.at("a"), "other")
 		c.cutLink("a", "b")
 		events := audience{c.t, []*client{c.at("a").subscribe(deleted)}}
+		c.heal()
+		time.Sleep(3 * time.Second)
+		events.areDisconnected()
+	})
+	inCluster(t, "forgotten subscription", 4, func(c *cluster) {
+		events := audience{c.t, []*client{c.at("a").subscribe(deleted)}}
+		c.partition("b", "c")
+		time.Sleep(2 * time.Minute)
 		c.heal()
 		time.Sleep(3 * time.Second)
 		events.areDisconnected()
