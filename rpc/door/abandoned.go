@@ -38,6 +38,10 @@ func (c *conn) checkClient(needed bool) {
 			c.abandoned, c.heard = false, now
 		}
 	}
+	if c.late.begun && !c.abandoned { // the age of a backlog limits its writes, except for those that must not be lost
+		c.heard = now
+		return
+	}
 	silence := maxSilence
 	if c.throttled { // the wait for admission needs the rest
 		silence /= 4

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/rpc/door"
 )
@@ -132,4 +133,59 @@ func TestAbandonedDuringLastRun(t *testing.T) {
 	case <-time.After(time.Minute):
 		t.Fatal("the connection is still open")
 	}
+}
+
+// A connection that drains survives a partition, because closing it would drop its writes without a reply. Its commands
+// time out until the client is back.
+func TestDrainingConnectionSurvivesPartition(t *testing.T) {
+	t.Parallel()
+	began, left, expired := make(chan struct{}), make(chan struct{}), make(chan bool, 1)
+	_, dial := serve(t, door.Config{Timeout: 100 * time.Millisecond}, &lines{map[string]func(context.Context, *door.Run){
+		"slow": func(_ context.Context, r *door.Run) {
+			close(began)
+			<-left
+			time.Sleep(600 * time.Millisecond)
+			r.OwnTimeout, r.NeedsClient, r.Internal(contract.InModule{}).Drains = true, true, true
+		},
+		"write": func(ctx context.Context, r *door.Run) {
+			r.NeedsClient = true
+			expired <- door.Expired(ctx)
+		},
+	}})
+	c := dial().(*net.TCPConn)
+	say(t, c, "slow\nwrite\n")
+	<-began
+	err := dropPackets(c)
+	close(left)
+	if errors.Is(err, unix.EPERM) {
+		t.Skip("this kernel needs root to filter the packets of a TCP socket")
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	timedOut := func() bool {
+		select {
+		case is := <-expired:
+			return is
+		case <-time.After(time.Minute):
+			t.Fatal("the command was not served")
+			return false
+		}
+	}
+	if !timedOut() {
+		t.Error("a command got a new timeout during the partition")
+	}
+	raw, err := c.SyscallConn()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if closed := raw.Control(func(fd uintptr) { err = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_DETACH_FILTER, 0) }); closed != nil || err != nil {
+		t.Fatal(closed, err)
+	}
+	for healed := time.Now(); time.Since(healed) < time.Minute; time.Sleep(50 * time.Millisecond) {
+		if say(t, c, "write\n"); !timedOut() {
+			return
+		}
+	}
+	t.Error("the commands still time out after the partition")
 }
