@@ -165,8 +165,74 @@ func TestRetryDoesNotWaitInTheClient(t *testing.T) {
 	})
 }
 
-// A refusal must cost less than the work that it avoids. Once the queue is full, the server does not even wait for the
-// request.
+// The deadline is whatever the client chose, and the burst needs three quarters of it.
+func TestBurstThatFitsItsDeadlineIsServed(t *testing.T) {
+	for name, test := range map[string]struct {
+		plain         bool // gRPC instead of the Go client
+		clients, each int
+		deadline      time.Duration
+	}{
+		"gRPC, short": {true, 1, 1000, 300 * time.Millisecond},
+		"gRPC, 1 s":   {true, 1, 1000, time.Second},
+		"gRPC, many":  {true, 5, testtier.Pick(400, 1000), 10 * time.Second},
+		"Go":          {false, 1, 10_000, 5 * time.Second},
+		"Go, short":   {false, 10, 1000, time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if !test.plain {
+				testtier.FullOnly(t)
+			}
+			bubble(t, func(t *testing.T) {
+				capacity := &doortest.Limited{PerOp: test.deadline * 3 / 4 / time.Duration(test.clients*test.each)}
+				s := serve(t, placedStub{&stub{do: func(context.Context, node.Op) (node.Result, error) {
+					time.Sleep(capacity.Enqueue(1))
+					return node.Result{}, nil
+				}}}, rpc.ServerOptions{})
+				ctx := within(t, test.deadline)
+				var all sync.WaitGroup
+				var failed atomic.Int64
+				for range test.clients {
+					put := putter(t, s.addr, test.plain)
+					for i := range test.each {
+						all.Go(func() {
+							if err := put(ctx, key(i)); err != nil && failed.Add(1) == 1 {
+								t.Error(err)
+							}
+						})
+					}
+				}
+				all.Wait()
+				if n := failed.Load(); n > 0 {
+					t.Errorf("%d of %d writes have failed", n, test.clients*test.each)
+				}
+			})
+		})
+	}
+}
+
+// putter returns a function that writes through a new plain gRPC connection, or through a new Go client.
+func putter(t *testing.T, addr string, plain bool) func(ctx context.Context, key []byte) error {
+	t.Helper()
+	if !plain {
+		c := defaultClient(t, addr)
+		return func(ctx context.Context, key []byte) error {
+			_, err := c.Put(ctx, key, nil, node.LevelQuorum)
+			return err
+		}
+	}
+	conn, err := rpc.NewConn(addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = conn.Close() })
+	return func(ctx context.Context, key []byte) error {
+		_, err := chordv1.NewKVServiceClient(conn).Put(ctx, &chordv1.PutRequest{Key: key})
+		return err
+	}
+}
+
+// A refusal must cost less than the work that it avoids. If the expected wait is too long, the server does not even wait
+// for the request.
 func TestFullQueueRefusesRPCsAtTheirHeaders(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := serve(t, placedStub{&stub{}}, rpc.ServerOptions{})
@@ -182,9 +248,8 @@ func TestFullQueueRefusesRPCsAtTheirHeaders(t *testing.T) {
 		for i := range 8 {
 			waiting.Go(func() { _, _ = chordv1.NewKVServiceClient(conn).Put(t.Context(), &chordv1.PutRequest{Key: key(i)}) })
 		}
-		time.Sleep(time.Millisecond)
-
-		const timeout = 900 * time.Millisecond // too short to queue behind the others
+		const timeout = 900 * time.Millisecond
+		time.Sleep(timeout) // the queue has not moved for that long
 		stream, err := conn.NewStream(within(t, timeout), &grpc.StreamDesc{ClientStreams: true}, chordv1.KVService_Put_FullMethodName)
 		if err == nil {
 			err = stream.RecvMsg(new(chordv1.PutResponse))

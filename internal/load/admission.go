@@ -27,8 +27,10 @@ type Admission struct {
 	start    time.Time
 	limiter  limiter
 	queue    queue
-	history  history
+	history  history // only that of the main lane is used; see record
 	distance distance
+
+	bulk, parent *Admission // the bulk lane, and in that lane the main one; see bulk.go
 
 	// expressBonus widens the express lane while most of its work is quick. Otherwise all clients share the bottleneck,
 	// and the lane would only favor those that were lucky.
@@ -45,6 +47,8 @@ type usage struct {
 	tickets int // in the main lane
 	main    Cost
 	express Cost
+
+	dequeued Cost // the work that the queue has admitted in the period
 }
 
 // Client is a source of work, usually a connection. Clients get equal shares of an overloaded server. Its Admission's
@@ -56,16 +60,11 @@ type Client struct {
 	express Cost          // how much work it may have in flight beyond the limit
 	running Cost          // in the express lane
 	waiting int           // requests in the queue
+	queued  Cost          // their room
 	tickets int           // in both lanes
 	active  time.Duration // when its last request ended
 	backlog bool          // its last ticket was too small, so a pause only shows that the server runs late
 	served  int64         // see queue
-}
-
-// Tolerance returns how long admitted work may queue, if it has the given timeout. An attempt has only half of the
-// timeout, and the slowest operations take several times the mean.
-func Tolerance(timeout time.Duration) time.Duration {
-	return min(max(timeout/20, 40*time.Millisecond), 200*time.Millisecond)
 }
 
 // SetFloor sets the lowest limit that latency alone can cause. Call it before the first request.
@@ -79,6 +78,16 @@ func (c *Client) Throttle(by Cost) {
 	defer a.mu.Unlock()
 	a.limiter.serve(c.tolerance, now)
 	a.limiter.limit = max(min(a.limiter.limit, a.used().main-by), a.limiter.limit/2, Write)
+}
+
+// NoteForwarded declares that another server has forwarded an operation with the given timeout. The work of this
+// server's clients queues at the same owners, so a short timeout lowers the latency target here too.
+func (a *Admission) NoteForwarded(timeout time.Duration) {
+	if timeout > 0 && timeout < critical {
+		now := a.lock()
+		defer a.mu.Unlock()
+		a.limiter.serve(Tolerance(timeout), now)
+	}
 }
 
 // NewClient returns a client whose admitted work may queue for the given time; see [Tolerance].
@@ -120,7 +129,7 @@ func (a *Admission) lock() (now time.Duration) {
 
 func (a *Admission) used() usage {
 	x, y := &a.usage[0], &a.usage[1]
-	return usage{x.tickets + y.tickets, x.main + y.main, x.express + y.express}
+	return usage{x.tickets + y.tickets, x.main + y.main, x.express + y.express, x.dequeued + y.dequeued}
 }
 
 // hasRoom reports whether the main lane admits a request. Its size does not matter, so small requests cannot starve it.
@@ -256,11 +265,11 @@ func (t *Ticket) measure(done Cost, now time.Duration) {
 		c.express, bonus = max(2*(done+c.running), lightWork), (done+3)/4
 	}
 	if a.limiter.round.full && took > a.limiter.base+a.limiter.tolerance/2 { // more work is waiting, perhaps only in sockets
-		a.history.note(now)
+		a.record().note(now)
 	}
 	if t.express {
 		a.expressBonus = min(max(a.expressBonus+bonus, 0), a.limiter.resting()/2)
 	} else {
-		a.limiter.finish(done, a.used().main, t.began, now)
+		a.limiter.finish(done, a.used().main, c.tolerance, t.began, now)
 	}
 }

@@ -60,7 +60,7 @@ func (c *crowd) connect(a *Admission, from time.Time) {
 	for time.Since(from) < measured {
 		asked := time.Now()
 		if postponed, _ := p.Postponed(); postponed {
-			p.Wait(time.Time{})
+			p.Wait(Patience{})
 		}
 		began, n := time.Now(), 0
 		for ; n < c.depth; n++ {
@@ -190,7 +190,7 @@ func TestWaitsEnd(t *testing.T) {
 		for _, each := range append(stuck, ticket) {
 			each.Release()
 		}
-		if s := a.Stats(); s.Refused != 1 || s.Waiting != 0 || a.used() != (usage{}) {
+		if s := a.Stats(); s.Refused != 1 || s.Waiting != 0 || a.used() != (usage{dequeued: Program}) {
 			t.Errorf("%+v with %+v in flight", s, a.used())
 		}
 	})

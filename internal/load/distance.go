@@ -37,7 +37,7 @@ func (a *Admission) measureDistance() {
 	now := a.lock()
 	defer a.mu.Unlock()
 	switch l := &a.limiter; {
-	case base < l.base, !a.history.recent(now):
+	case base < l.base, !a.history.lately(now):
 		l.base = base
 	case l.limit <= ordinary: // the link may really have become longer
 		l.base = min(base, l.base+maxCreep)

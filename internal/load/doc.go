@@ -7,7 +7,10 @@
 //   - The limit follows the measured latency (limit.go), because capacity depends on the commands and the network.
 //   - Waiting clients take turns, and the one that has had the least goes first (queue.go).
 //   - A client whose work finishes quickly is not at the bottleneck, so it passes the queue (admission.go).
-//   - A [Pipeline] applies this to a connection that executes its commands in runs.
+//   - A request is refused only if it can no longer finish in time. All such limits are in wait.go.
+//   - Large commands wait for each other in a lane of their own, and execute in parts (bulk.go).
+//   - A [Pipeline] applies this to a connection that executes its commands in runs. After it has refused a write, it
+//     keeps the later ones from overtaking it (order.go).
 //
 // Work is admitted once, at the server to which the client sends it, and keeps its room while it is forwarded and
 // retried. A slow owner therefore lowers the limits of the servers that forward to it. Requests between servers never

@@ -34,6 +34,9 @@ type limiter struct {
 	lowered time.Duration // work that began earlier says nothing about the current limit
 	round   round
 
+	// The last round's mean latency, and that latency for each unit of a ticket's cost. Both are 0 after a pause.
+	latency, perCost time.Duration
+
 	floor Cost // see Admission.SetFloor
 	cut   cut
 }
@@ -48,7 +51,9 @@ type cut struct {
 type round struct {
 	began      time.Duration
 	done, late Cost
+	tolerant   Cost          // the part of done whose clients would tolerate more than the limiter does
 	latencies  time.Duration // their sum, weighted by cost
+	took       time.Duration // their plain sum
 	peak       Cost          // the most work in flight
 	full       bool          // the limit has held work back
 }
@@ -77,25 +82,30 @@ func (l *limiter) serve(tolerance, now time.Duration) {
 // wake is called when work starts and none is in flight. After a pause, the work may be of another kind.
 func (l *limiter) wake(now time.Duration) {
 	if now-l.round.began > 2*l.target()+2*lease {
-		l.limit, l.round = l.resting(), round{began: now}
+		l.limit, l.round, l.latency, l.perCost = l.resting(), round{began: now}, 0, 0
 	}
 }
 
-// finish records work that has ended. inFlight is the cost of the remaining work.
-func (l *limiter) finish(cost, inFlight Cost, began, now time.Duration) {
+// finish records work that has ended. inFlight is the cost of the remaining work, and tolerance that of the client.
+func (l *limiter) finish(cost, inFlight Cost, tolerance, began, now time.Duration) {
 	if began < l.lowered {
 		return
 	}
 	r, took, target := &l.round, now-began, l.target()
 	r.done, r.latencies = r.done+cost, r.latencies+time.Duration(cost)*took
+	r.took += took
 	if took > target {
 		r.late += cost
+	}
+	if tolerance > l.tolerance {
+		r.tolerant += cost
 	}
 	elapsed := now - r.began
 	if r.done < l.limit && elapsed < 2*target {
 		return
 	}
 	mean := max(r.latencies/time.Duration(r.done), 1)
+	l.latency, l.perCost = mean, r.took/time.Duration(r.done)
 	if mean > target && r.late > r.done/4 { // a few unavailable keys raise only the mean
 		l.lower(mean, now)
 	} else {
@@ -115,7 +125,11 @@ func (l *limiter) lower(mean, now time.Duration) {
 		l.limit, l.cut = c.from, cut{inherent: mean}
 		return
 	}
-	bearable := max(l.base+critical, c.inherent*5/4)
+	queueing := critical
+	if l.round.tolerant > l.round.done/2 { // this work is in no danger, but the clients with a shorter timeout are
+		queueing = 2 * l.tolerance
+	}
+	bearable := max(l.base+queueing, c.inherent*5/4)
 	limit := max(scaled(work, l.target()), min(scaled(work, bearable), ordinary), min(l.floor, 2*l.limit), Write)
 	switch {
 	case limit >= min(work, ordinary):

@@ -40,6 +40,9 @@ type Pipeline struct {
 	spent    Cost // of the ticket's room
 	expected Cost // of the next run
 
+	bulk      *Client     // stands for Client in the bulk lane; nil until it is needed
+	divisible atomic.Bool // see Divide
+
 	unadmitted time.Duration // see Charge
 
 	postponed Cost // of the next command; 0 unless it must wait
@@ -71,7 +74,9 @@ func (p *Pipeline) Admit(cost Cost, awaited bool) Verdict {
 	ok := true
 	switch missing := p.spent + cost - p.ticket.room; {
 	case p.ticket.room == 0:
-		p.ticket, ok = p.Client.TryAcquire(cost)
+		p.ticket, ok = p.clientFor(cost).TryAcquire(cost)
+	case (cost >= bulkCost) != (p.ticket.client == p.bulk): // a run stays in one lane
+		ok = false
 	case missing > 0: // taking a little more saves most commands the lock
 		ok = p.ticket.extend(missing, max(missing, min(p.spent, 16*Write)))
 	}
@@ -80,6 +85,9 @@ func (p *Pipeline) Admit(cost Cost, awaited bool) Verdict {
 		return Postpone
 	}
 	p.spent += cost
+	if cost >= bulkCost {
+		p.divisible.Store(true)
+	}
 	return Execute
 }
 
@@ -110,11 +118,11 @@ func (p *Pipeline) Holding() bool { return p.holding }
 // Postponed reports whether the connection must call Wait, and whether the client expects a reply to its latest command.
 func (p *Pipeline) Postponed() (postponed, awaited bool) { return p.postponed > 0, p.awaited }
 
-// Wait waits for room for the postponed command and some that follow. If there is none at the given time, Admit will
-// refuse that one command. A zero time means no limit.
-func (p *Pipeline) Wait(until time.Time) {
+// Wait waits for room for the postponed command and some that follow. If there is none in time, Admit will refuse that
+// one command.
+func (p *Pipeline) Wait(patience Patience) {
 	var err error
-	p.ticket, err = p.Client.Acquire(context.Background(), p.postponed, p.expected, until)
+	p.ticket, err = p.clientFor(p.postponed).Await(context.Background(), p.postponed, p.expected, patience)
 	p.postponed, p.refused = 0, err != nil
 }
 
@@ -179,6 +187,9 @@ func (p *Pipeline) Detach() (end func()) {
 
 func (p *Pipeline) takeTicket() (t Ticket, spent Cost) {
 	t, spent = p.ticket, p.spent
+	if p.bulk != nil {
+		p.divisible.Store(false)
+	}
 	p.ticket, p.spent, p.refused = Ticket{}, 0, false
 	switch {
 	case spent > 0 && p.postponed > 0:

@@ -20,6 +20,13 @@ type queue struct {
 	rank     int64 // the highest that has been admitted
 	arrivals int64
 	timed    bool // a timer will look for ended leases
+
+	cost    Cost // the room of all waiters
+	clients int  // that have waiters
+
+	// A stream has only one request in the queue at a time, so an empty queue stands until there is room to spare.
+	standing bool
+	formed   time.Duration
 }
 
 type waiter struct {
@@ -34,24 +41,53 @@ type waiter struct {
 // Acquire waits until work is admitted. The ticket has room for least, and for up to most if the client's share allows
 // that. Acquire returns ErrOverloaded at the given time, unless that is zero, and ctx.Err if ctx ends first.
 func (c *Client) Acquire(ctx context.Context, least, most Cost, until time.Time) (Ticket, error) {
+	return c.Await(ctx, least, most, Until(until))
+}
+
+// Await is Acquire with a limit that depends on the queue.
+func (c *Client) Await(ctx context.Context, least, most Cost, p Patience) (Ticket, error) {
 	t, w := c.enqueue(least, max(least, most))
 	if w == nil {
 		return t, nil
 	}
+	var timer *time.Timer
 	var expired <-chan time.Time
-	if !until.IsZero() {
-		timer := time.NewTimer(time.Until(until))
+	if p != (Patience{}) {
+		timer = time.NewTimer(time.Until(p.since.Add(p.steady)))
 		defer timer.Stop()
 		expired = timer.C
 	}
-	select {
-	case t := <-w.admitted:
-		return t, nil
-	case <-expired:
-		return w.leave(ErrOverloaded)
-	case <-ctx.Done():
-		return w.leave(ctx.Err())
+	// Bound: each further wait ends before the request's timeout.
+	for {
+		select {
+		case t := <-w.admitted:
+			return t.unlessTooLate(p, least)
+		case <-ctx.Done():
+			return w.leave(ctx.Err())
+		case <-expired: // the latency of a burst is known by now
+		}
+		left := c.timeLeft(p)
+		if left <= 0 {
+			return w.leave(ErrOverloaded)
+		}
+		timer.Reset(left)
 	}
+}
+
+func (c *Client) timeLeft(p Patience) time.Duration {
+	c.admission.mu.Lock()
+	defer c.admission.mu.Unlock()
+	return time.Until(c.admission.latest(p))
+}
+
+// count adds a waiter to the totals, or removes it if n is -1.
+func (q *queue) count(w *waiter, n int) {
+	c := w.client
+	if c.waiting == 0 || c.waiting+n == 0 {
+		q.clients += n
+	}
+	room := Cost(n) * min(w.room, maxCost)
+	c.waiting, c.queued, q.cost = c.waiting+n, c.queued+room, q.cost+room
 }
 
 // enqueue returns a ticket or, if the work must wait, its entry in the queue.
@@ -68,7 +104,10 @@ func (c *Client) enqueue(least, most Cost) (Ticket, *waiter) {
 		rank: max(c.served, q.rank-int64(headStart)), arrival: q.arrivals,
 	}
 	c.served = w.rank + int64(min(w.room, maxCost))
-	c.waiting++
+	q.count(w, 1)
+	if !q.standing {
+		q.standing, q.formed = true, now
+	}
 	heap.Push(&q.waiters, w)
 	a.admitWaiters(now)
 	return Ticket{}, w
@@ -84,11 +123,11 @@ func (w *waiter) leave(err error) (Ticket, error) {
 	}
 	heap.Remove(&a.queue.waiters, w.index)
 	c.served -= int64(min(w.room, maxCost))
-	c.waiting--
+	a.queue.count(w, -1)
 	c.active = now
-	a.history.waited(w.since, now)
+	a.record().waited(w.since, now)
 	if err == ErrOverloaded {
-		a.history.refused++
+		a.NoteRefused(1)
 	}
 	return Ticket{}, err
 }
@@ -99,9 +138,13 @@ func (a *Admission) admitWaiters(now time.Duration) {
 	for len(q.waiters) > 0 && a.hasRoom() {
 		w := heap.Pop(&q.waiters).(*waiter)
 		q.rank, a.limiter.round.full = max(q.rank, w.rank), true
-		w.client.waiting--
-		a.history.waited(w.since, now)
+		q.count(w, -1)
+		a.usage[a.period&1].dequeued += min(w.room, maxCost)
+		a.record().waited(w.since, now)
 		w.admitted <- w.client.grant(w.room, now)
+	}
+	if q.standing && len(q.waiters) == 0 && a.used().main <= a.limiter.limit/2 {
+		q.standing = false
 	}
 	if len(q.waiters) > 0 && !q.timed {
 		q.timed = true
@@ -115,13 +158,6 @@ func (a *Admission) endLeases() {
 	defer a.mu.Unlock()
 	a.queue.timed = false
 	a.admitWaiters(now)
-}
-
-// Waiting returns how many requests of the client, and of all clients, are in the queue.
-func (c *Client) Waiting() (own, all int) {
-	c.admission.mu.Lock()
-	defer c.admission.mu.Unlock()
-	return c.waiting, len(c.admission.queue.waiters)
 }
 
 // waiters implements heap.Interface.

@@ -1,6 +1,9 @@
 package load
 
-import "time"
+import (
+	"sync"
+	"time"
+)
 
 const (
 	// longWait is the wait for admission that counts as overload. Shorter ones occur whenever the limit has to grow.
@@ -19,8 +22,17 @@ type Stats struct {
 
 // history records the overload so far.
 type history struct {
+	mu               sync.Mutex // both lanes use one history
 	refused, seconds int64
 	first, last      int64 // the seconds of the latest overload
+}
+
+// record returns the history of the server.
+func (a *Admission) record() *history {
+	if a.parent != nil {
+		return &a.parent.history
+	}
+	return &a.history
 }
 
 func (h *history) waited(since, now time.Duration) {
@@ -31,8 +43,10 @@ func (h *history) waited(since, now time.Duration) {
 
 // note records that the server is overloaded.
 func (h *history) note(now time.Duration) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
 	second := int64(now / time.Second)
-	if h.seconds > 0 && second == h.last {
+	if h.seconds > 0 && second <= h.last {
 		return
 	}
 	if !h.recent(now) {
@@ -40,6 +54,13 @@ func (h *history) note(now time.Duration) {
 	}
 	h.last = second
 	h.seconds++
+}
+
+// lately is recent for a caller that does not hold the lock.
+func (h *history) lately(now time.Duration) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.recent(now)
 }
 
 func (h *history) recent(now time.Duration) bool {
@@ -50,16 +71,25 @@ func (h *history) recent(now time.Duration) bool {
 func (a *Admission) Stats() Stats {
 	now := a.lock()
 	defer a.mu.Unlock()
+	waiting := len(a.queue.waiters)
+	if a.bulk != nil {
+		a.bulk.mu.Lock()
+		waiting += len(a.bulk.queue.waiters)
+		a.bulk.mu.Unlock()
+	}
 	h := &a.history
+	h.mu.Lock()
+	defer h.mu.Unlock()
 	return Stats{
-		Waiting: len(a.queue.waiters), Refused: h.refused, Seconds: h.seconds,
+		Waiting: waiting, Refused: h.refused, Seconds: h.seconds,
 		Overloaded: h.recent(now) && h.last-h.first >= lastingSeconds,
 	}
 }
 
 // NoteRefused counts requests that the caller has refused without waiting.
 func (a *Admission) NoteRefused(requests int) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.history.refused += int64(requests)
+	h := a.record()
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.refused += int64(requests)
 }

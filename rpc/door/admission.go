@@ -11,12 +11,8 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-const (
-	// minTimeLeft is the part of a timeout that a wait for admission leaves. It is enough for a failover.
-	minTimeLeft = 2 * time.Second
-	// maxLag is how long a server that is no longer overloaded may need for the commands in a socket.
-	maxLag = 2 * time.Second
-)
+// maxLag is how long a server that is no longer overloaded may need for the commands in a socket.
+const maxLag = 2 * time.Second
 
 // Internal is for Chord's own packages. It is not part of the released API, and neither is its result.
 func (r *Run) Internal(contract.InModule) *load.Pipeline { return r.admission }
@@ -51,7 +47,7 @@ func blameOverload(ctx context.Context, err error) error {
 //
 // A client may give up during the wait, and the server cannot notice that until it sends a reply. The timeout therefore
 // starts at most maxSilence after the client's last sign of life, as it does between runs (abandoned.go). A command
-// that would have less than minTimeLeft is refused. The refusal then shows whether the client is still
+// that would have too little time left is refused (load.ForCommand). The refusal then shows whether the client is still
 // there, so the rest of its input can wait for any length of time.
 func (c *conn) awaitTurn() {
 	postponed, awaited := c.admission.Postponed()
@@ -82,7 +78,7 @@ func (c *conn) awaitTurn() {
 	if !c.abandoned {
 		latest = latest.Add(maxSilence)
 	}
-	c.admission.Wait(latest.Add(max(c.server.cfg.Timeout-minTimeLeft, 0)))
+	c.admission.Wait(load.ForCommand(c.heard, latest.Sub(c.heard), c.server.cfg.Timeout))
 	if c.abandoned && c.admission.Refused() {
 		// Its next command cannot wait either. If a crowd has disconnected, refusing at full speed would starve the
 		// admitted work of the remaining clients. A pause instead would let later writes without a reply expire.
@@ -103,7 +99,7 @@ func (c *conn) awaitTurn() {
 // first of them is refused. The lag grows during a wait, and shrinks at the same rate otherwise.
 func (c *conn) awaitTurnWithoutReply() {
 	began := time.Now()
-	c.admission.Wait(time.Time{})
+	c.admission.Wait(load.Patience{})
 	now := time.Now()
 	lag := max(c.lagEnd.Sub(began), 0) + now.Sub(began)
 	c.lagEnd = now.Add(min(lag, maxLag))

@@ -6,6 +6,7 @@ import (
 
 	"github.com/chordkv/chord/internal/base/errlike"
 	"github.com/chordkv/chord/internal/contract/retry"
+	"github.com/chordkv/chord/internal/load"
 	"github.com/chordkv/chord/internal/redis/quota"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
@@ -31,7 +32,8 @@ func (k *Keys) doMany(ctx context.Context, ops []node.Op) []node.Answer {
 	if k.Guard != nil && slices.ContainsFunc(ops, func(op node.Op) bool { return k.allow(ctx, &op) != nil }) {
 		return rpc.DoAll(ctx, k.Do, ops) // which refuses those
 	}
-	if isNarrow(ops) {
+	parts := partsOf(ctx, len(ops))
+	if parts == nil && isNarrow(ops) {
 		return k.doAll(ctx, ops)
 	}
 	s := newSeries(ops)
@@ -40,11 +42,27 @@ func (k *Keys) doMany(ctx context.Context, ops []node.Op) []node.Answer {
 	lateAt := timeLeft(ctx) / 4 * 3
 	// Bound: each batch answers all of its operations or halves the width, and at maxReads no get is repeated.
 	for len(s.pending) > 0 {
-		if batch, indexes := s.next(timeLeft(ctx) < lateAt); len(batch) > 0 {
+		most := maxAtOnce
+		if parts != nil {
+			most = min(parts.Next(len(s.pending)), most)
+		}
+		if batch, indexes := s.next(most, timeLeft(ctx) < lateAt); len(batch) > 0 {
 			s.record(indexes, k.doAll(ctx, batch))
 		}
 	}
 	return s.answers
+}
+
+// partsOf returns the parts of a bulk command with so many operations, or nil if they need not be divided.
+func partsOf(ctx context.Context, ops int) *load.Parts {
+	if ops <= maxReads {
+		return nil
+	}
+	c, ok := ctx.Value(connKey{}).(*conn)
+	if !ok {
+		return nil
+	}
+	return c.admission.Divide(ops, timeLeft(ctx))
 }
 
 // returnsValue reports whether the result of an operation may be large.
@@ -126,8 +144,8 @@ func (s *series) wantedRoom() (wanted int) {
 }
 
 // next removes a batch from the pending operations, and fails those that must no longer start.
-func (s *series) next(late bool) (batch []node.Op, indexes []int) {
-	most := min(len(s.pending), maxAtOnce)
+func (s *series) next(most int, late bool) (batch []node.Op, indexes []int) {
+	most = min(len(s.pending), most)
 	batch, indexes = make([]node.Op, 0, min(most, s.width+maxReads+s.room/keyBytes)), s.pending[:0]
 	for room, reads, gets := s.room, maxReads, max(s.width, maxReads); len(s.pending) > 0 && len(batch) < most; s.pending = s.pending[1:] {
 		i := s.pending[0]

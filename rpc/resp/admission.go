@@ -29,7 +29,7 @@ func (s *session) admit(cmd *command, args [][]byte, size int) load.Verdict {
 		if cmd.ParseOp == nil && !cmd.brief { // its reply may be as large as the previous ones, but is not replicated
 			size += 1 << s.replyBits / 4
 		}
-		cost, writes = costOf(cmd, args, size), cmd.writes()
+		cost, writes = s.door.costOf(cmd, args, size), cmd.writes()
 	case cmd.Name == "exec" && s.tx.queue != nil && !s.tx.unguarded:
 		cost, writes = s.tx.queue.cost, s.tx.precedesWrites
 	}

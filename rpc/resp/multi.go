@@ -116,7 +116,7 @@ func (t *transaction) add(s *session, cmd *command, args [][]byte) error {
 	if t.queue == nil {
 		t.queue = commandQueues.Get()
 	}
-	t.queue.cost += costOf(cmd, args, size)
+	t.queue.cost += s.door.costOf(cmd, args, size)
 	t.queue.commands = append(t.queue.commands, t.queue.memory.copy(args))
 	return nil
 }

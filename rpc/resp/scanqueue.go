@@ -6,6 +6,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"github.com/chordkv/chord/internal/load"
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/internal/redis/quota"
 	"github.com/chordkv/chord/node"
@@ -25,9 +26,6 @@ const (
 	maxRingWalks = 4
 	// maxScans leaves room beside those commands, so that a page of SCAN does not wait for a crowd of KEYS.
 	maxScans = maxRingWalks*parts + 32
-	// maxScanWait leaves a command half of its time. Otherwise, with a long queue, every command would start too late to
-	// finish.
-	maxScanWait = scanTimeout / 2
 )
 
 const errScansBusy = redis.Error("UNAVAILABLE the server is overloaded: too many commands are listing or counting keys; retry later")
@@ -45,7 +43,7 @@ func (q scanQueue) enter(ctx context.Context) (leave func(), err error) {
 	if quota.From(ctx).HasPriority() {
 		return func() {}, nil
 	}
-	waiting, cancel := context.WithTimeoutCause(ctx, maxScanWait, errScansBusy)
+	waiting, cancel := context.WithTimeoutCause(ctx, load.ScanWait(scanTimeout), errScansBusy)
 	defer cancel()
 	if err := q.slots.Acquire(waiting, 1); err != nil {
 		return nil, context.Cause(waiting)

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/load"
 	"github.com/chordkv/chord/internal/redis/quota"
 	"github.com/chordkv/chord/internal/testutil/doortest"
 	"github.com/chordkv/chord/internal/testutil/testtier"
@@ -124,7 +125,7 @@ func TestWalksShareOneBound(t *testing.T) {
 // A command that cannot start in time is refused, and SCAN does not wait behind KEYS.
 func TestWalksWaitForHalfTheirTime(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		r := &crowdedRing{scanTime: maxScanWait + time.Second}
+		r := &crowdedRing{scanTime: load.ScanWait(scanTimeout) + time.Second}
 		crowd := r.open(t, 0, 1, maxRingWalks+2)
 		var clients sync.WaitGroup
 		for _, c := range crowd[2:] {

@@ -34,6 +34,8 @@ type Program struct {
 	Source []byte // never nil, and must not be modified
 
 	code atomic.Pointer[code] // nil once the cache has dropped it; a run then compiles Source again
+
+	effort effort
 }
 
 // code is the result of a compilation.

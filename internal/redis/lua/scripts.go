@@ -298,6 +298,7 @@ func RunUntil(ctx context.Context, s *Scripts, deadline Deadline, out []byte, p 
 	if r.timer != nil {
 		r.timer.Stop()
 	}
+	p.effort.record(r)
 	ended = r.stopped == nil
 	if !r.unsound {
 		m.reset()

@@ -65,8 +65,8 @@ func (a *attempts) attemptInTurn(ctx context.Context, now time.Time) (s *server,
 		result, err = a.attempt(ctx, s, entry, now)
 		return s, entry, result, err
 	}
-	latest := a.deadline.Add(-a.deadline.Sub(now) / 2)
-	ticket, waited, err := a.awaitTurn(ctx, s, latest)
+	patience := load.ForOperation(now, a.deadline.Sub(now))
+	ticket, waited, err := a.awaitTurn(ctx, s, patience)
 	if waited && err == nil && entry == nil && a.report.Attempts == 0 {
 		// Earlier operations have probably found the owner meanwhile, and a direct call costs the ring much less.
 		if owner, cached := a.target(); owner == s {
@@ -74,7 +74,7 @@ func (a *attempts) attemptInTurn(ctx context.Context, now time.Time) (s *server,
 		} else if cached != nil {
 			ticket.Cancel()
 			s, entry = owner, cached
-			ticket, _, err = a.awaitTurn(ctx, s, latest)
+			ticket, _, err = a.awaitTurn(ctx, s, patience)
 		}
 	}
 	if err != nil {
@@ -99,11 +99,11 @@ func (a *attempts) attemptInTurn(ctx context.Context, now time.Time) (s *server,
 	return s, entry, result, err
 }
 
-// awaitTurn waits for admission to a server, and refuses an operation whose turn comes after latest.
+// awaitTurn waits for admission to a server, and refuses an operation whose turn comes too late.
 //
-// It refuses the operation only when that turn comes, or at the deadline. If each of a crowd's operations had a timer for
-// latest, thousands would become runnable together, and would delay the responses to the admitted ones.
-func (a *attempts) awaitTurn(ctx context.Context, s *server, latest time.Time) (ticket load.Ticket, waited bool, err error) {
+// It refuses the operation only when that turn comes, or at the deadline. If each of a crowd's operations had a timer
+// for that, thousands would become runnable together, and would delay the responses to the admitted ones.
+func (a *attempts) awaitTurn(ctx context.Context, s *server, patience load.Patience) (ticket load.Ticket, waited bool, err error) {
 	if a.c.crowded() {
 		s.admission.Throttle(0)
 	}
@@ -115,7 +115,7 @@ func (a *attempts) awaitTurn(ctx context.Context, s *server, latest time.Time) (
 	switch {
 	case s.failures.Load() > failures:
 		err = wire.Unreachable(s.addr, "earlier operations have failed", false)
-	case errors.Is(err, load.ErrOverloaded), err == nil && time.Now().After(latest):
+	case errors.Is(err, load.ErrOverloaded), err == nil && s.admission.TooLate(patience, time.Now()):
 		err = wire.ErrOverloaded
 	case errors.Is(err, context.DeadlineExceeded):
 		err = fmt.Errorf("%w: %w: %w", wire.ErrNotSent, wire.ErrOverloaded, err)
@@ -131,11 +131,10 @@ func (a *attempts) awaitTurn(ctx context.Context, s *server, latest time.Time) (
 // tooLateToWrite reports whether this program runs so late that it would not see the response to a write in time. A
 // refusal is better than an unknown outcome. It applies only to a crowd, whose remaining attempts keep the servers busy.
 func (a *attempts) tooLateToWrite(now time.Time) bool {
-	return !a.op.Reads() && a.deadline.Sub(now) < 2*crowdLateness{a.c.lateness}.Grace("")
+	return !a.op.Reads() && a.deadline.Sub(now) < load.LateReserve(a.deadline.Sub(a.start), crowdLateness{a.c.lateness}.Grace(""))
 }
 
-// retriesRefusal reports whether an operation has enough time for another attempt at an overloaded server. A shorter
-// attempt could time out, and turn a refusal into an unknown outcome.
+// retriesRefusal reports whether an operation has enough time for another attempt at an overloaded server.
 func (a *attempts) retriesRefusal() bool {
-	return time.Until(a.deadline) > min(a.deadline.Sub(a.start), a.c.cfg.Timeout)/2
+	return time.Until(a.deadline) > load.RetryTime(min(a.deadline.Sub(a.start), a.c.cfg.Timeout), a.c.cfg.AttemptTimeout)
 }

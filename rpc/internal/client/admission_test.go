@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/contract/lateness"
+	"github.com/chordkv/chord/internal/load"
 	"github.com/chordkv/chord/internal/testutil/raced"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/internal/wire"
@@ -32,10 +33,10 @@ func TestOnlyALateAndCrowdedProgramHoldsBackAttempts(t *testing.T) {
 			attemptsInFlight.Add(test.others)
 			defer attemptsInFlight.Add(-test.others)
 			a := attempts{c: &Client{lateness: test.signal}, deadline: time.Now().Add(time.Second)}
-			s, latest := &server{admission: newAdmission()}, time.Now().Add(time.Second/2)
+			s, patience := &server{admission: newAdmission()}, load.ForOperation(time.Now(), time.Second)
 			var err error
 			for i := 0; i < maxInFlight && err == nil; i++ {
-				_, _, err = a.awaitTurn(t.Context(), s, latest)
+				_, _, err = a.awaitTurn(t.Context(), s, patience)
 			}
 			if errors.Is(err, wire.ErrOverloaded) != test.refused {
 				t.Errorf("%s: got %v", name, err)
@@ -63,14 +64,14 @@ func TestLateCrowdRefusesWritesThatWouldTimeOut(t *testing.T) {
 		left    time.Duration
 		refused bool
 	}{
-		"little time": {node.OpPut, maxInFlight + 1, time.Second, true},
-		"enough time": {node.OpPut, maxInFlight + 1, 3 * time.Second, false},
-		"no crowd":    {node.OpPut, 0, time.Second, false},
-		"read":        {node.OpGet, maxInFlight + 1, time.Second, false},
+		"little time": {node.OpPut, maxInFlight + 1, time.Second / 4, true},
+		"enough time": {node.OpPut, maxInFlight + 1, time.Second, false},
+		"no crowd":    {node.OpPut, 0, time.Second / 4, false},
+		"read":        {node.OpGet, maxInFlight + 1, time.Second / 4, false},
 	} {
 		attemptsInFlight.Add(test.others)
 		now := time.Now()
-		a := attempts{c: &Client{lateness: runsLate{}}, op: node.Op{Kind: test.kind}, deadline: now.Add(test.left)}
+		a := attempts{c: &Client{lateness: runsLate{}}, op: node.Op{Kind: test.kind}, start: now.Add(-time.Second), deadline: now.Add(test.left)}
 		if got := a.tooLateToWrite(now); got != test.refused {
 			t.Errorf("%s: got %v, want %v", name, got, test.refused)
 		}

@@ -16,20 +16,9 @@ import (
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// A client's timeout runs while its operation waits for admission. The server refuses the operation after half of that
-// time, because a write that times out has an unknown outcome.
-
 const (
-	// usualTimeout is that of an attempt of the Go client.
-	usualTimeout = 2 * time.Second
 	// unaryCost is the work of gRPC for an RPC of its own.
 	unaryCost = 4 * load.Write
-	// maxWaitingRPCs limits the goroutines that wait for admission. Beyond it, each connection may have only fewRPCs.
-	maxWaitingRPCs = 4096
-	fewRPCs        = 8
-	// minTimeLeft is the time that an RPC must have left to queue behind others of its connection. It has probably spent
-	// the rest waiting for a stream of that connection.
-	minTimeLeft = time.Second
 	// maxShedTimeout limits the timers of the RPCs that shed refuses, because gRPC keeps each until its deadline.
 	maxShedTimeout = 5 * time.Second
 )
@@ -62,21 +51,15 @@ func (s *Server) awaitTurn(ctx context.Context, cost load.Cost) (load.Ticket, er
 		return ticket, nil
 	}
 	left := s.timeout(ctx, 0)
-	if queueIsFull(client, left) {
+	if client.RefusesRPC(left, s.opts.MaxLoad) {
 		s.admission.NoteRefused(1)
 		return load.Ticket{}, wire.ErrOverloaded
 	}
-	ticket, err := client.Acquire(ctx, cost, cost, time.Now().Add(left/2))
+	ticket, err := client.Await(ctx, cost, cost, load.ForOperation(time.Now(), left))
 	if errors.Is(err, load.ErrOverloaded) {
 		err = wire.ErrOverloaded
 	}
 	return ticket, err
-}
-
-// queueIsFull reports whether a connection's RPC with so much time left must be refused without waiting.
-func queueIsFull(client *load.Client, left time.Duration) bool {
-	own, all := client.Waiting()
-	return own >= fewRPCs && (all >= maxWaitingRPCs || left < minTimeLeft)
 }
 
 // overloadedStatus is encoded only once, because a server may have to send it several times for each RPC that it serves.
@@ -89,7 +72,7 @@ func (s *Server) shed(ctx context.Context, method string) error {
 	if !admittedMethods[method] || timed && time.Until(deadline) > maxShedTimeout {
 		return nil
 	}
-	if !queueIsFull(&ctx.Value(callerKey{}).(*caller).admission, s.timeout(ctx, 0)) {
+	if !ctx.Value(callerKey{}).(*caller).admission.RefusesRPC(s.timeout(ctx, 0), s.opts.MaxLoad) {
 		return nil
 	}
 	s.admission.NoteRefused(1)
@@ -212,17 +195,11 @@ func (q *callQueue) drain(l *lane) {
 
 // admitSome starts or refuses the first calls, and returns their number.
 func (q *callQueue) admitSome(w waitingCalls) (n int) {
-	// If the waiting calls fill the server's memory for requests, further calls wait in their sockets, where their
-	// timeouts run unnoticed. Earlier refusals keep that wait short.
-	part := time.Duration(2)
-	if q.s.accounts.load.scarce() && !w.calls[0].Op.Retry {
-		part = 8
+	scarce := q.s.accounts.load.scarce() && !w.calls[0].Op.Retry
+	patience := func(i int) load.Patience {
+		return load.ForCall(w.arrived, q.s.timeout(q.ctx, w.calls[i].Timeout), scarce)
 	}
-	// A longer timeout does not count, because the calls that follow may not have it.
-	until := func(i int) time.Time {
-		return w.arrived.Add(min(q.s.timeout(q.ctx, w.calls[i].Timeout), usualTimeout) / part)
-	}
-	for now := time.Now(); n < len(w.calls) && !now.Before(until(n)); {
+	for now := time.Now(); n < len(w.calls) && q.admission.TooLate(patience(n), now); {
 		n++
 	}
 	if n > 0 {
@@ -230,13 +207,13 @@ func (q *callQueue) admitSome(w waitingCalls) (n int) {
 		q.refuse(w.calls[:n], w.entered)
 		return n
 	}
-	ticket, err := q.admission.Acquire(q.ctx, costOfCalls(w.calls[:1]), costOfCalls(w.calls), until(0))
+	ticket, err := q.admission.Await(q.ctx, costOfCalls(w.calls[:1]), costOfCalls(w.calls), patience(0))
 	if err != nil {
 		q.refuse(w.calls[:1], w.entered)
 		return 1
 	}
 	now, room := time.Now(), ticket.Room()-costOfCalls(w.calls[:1])
-	for n = 1; n < len(w.calls) && now.Before(until(n)); n++ {
+	for n = 1; n < len(w.calls) && !q.admission.TooLate(patience(n), now); n++ {
 		room -= costOf(&w.calls[n].Op)
 		if room < 0 {
 			break

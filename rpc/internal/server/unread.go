@@ -220,7 +220,7 @@ func newCallers(opts ServerOptions, longestValue int, admission *load.Admission,
 func (c *callers) TagConn(ctx context.Context, _ *stats.ConnTagInfo) context.Context {
 	began := &caller{kv: backlog{all: &c.kv, expected: c.expected}, replica: backlog{all: &c.replica, expected: c.expected}}
 	began.kv.released.L, began.replica.released.L = &c.kv.mu, &c.replica.mu
-	began.admission = c.admission.NewClient(load.Tolerance(usualTimeout))
+	began.admission = c.admission.NewClient(load.Tolerance(load.UsualTimeout))
 	began.requests, began.responses = newLargeShare(c.large.fromClients), newLargeShare(c.large.toClients)
 	began.connected, began.disconnected = context.WithCancel(context.Background())
 	return context.WithValue(ctx, callerKey{}, began)
