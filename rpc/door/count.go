@@ -37,13 +37,28 @@ type keysInternals struct{ k *Keys }
 
 // CountKeys is contract.Client.CountKeys. For an application's own Ring, the error is census.ErrUncounted.
 func (i keysInternals) CountKeys(ctx context.Context, arcs []ring.Arc, databases census.Set) (census.Sizes, error) {
+	embedder, ok := i.embedder()
+	if !ok {
+		return census.Sizes{}, census.ErrUncounted
+	}
+	return client.Within(embedder).CountKeys(ctx, arcs, databases)
+}
+
+// CountReplicas is contract.Client.CountReplicas. For an application's own Ring, the error is census.ErrUncounted.
+func (i keysInternals) CountReplicas(ctx context.Context, arcs []ring.Arc, q census.ReplicaQuery) (census.ReplicaCount, error) {
+	embedder, ok := i.embedder()
+	if !ok {
+		return census.ReplicaCount{}, census.ErrUncounted
+	}
+	return client.Within(embedder).CountReplicas(ctx, arcs, q)
+}
+
+// embedder returns the Ring, unless it is an application's own.
+func (i keysInternals) embedder() (client.Embedder, bool) {
 	r := i.k.Ring
 	if local, ok := r.(*localRing); ok {
 		r = local.Ring
 	}
 	embedder, ok := r.(client.Embedder)
-	if !ok {
-		return census.Sizes{}, census.ErrUncounted
-	}
-	return client.Within(embedder).CountKeys(ctx, arcs, databases)
+	return embedder, ok
 }

@@ -114,11 +114,14 @@ func Remaining(arc ring.Arc, from kv.Cursor) ring.Arc {
 	return arc
 }
 
-// Server answers the requests of other servers that depend on the census.
+// Server answers the requests of other servers for counts, and those that depend on the census.
 type Server interface {
 	// CountOwned returns the parts of some key ranges that the server owns, and the sizes of some databases within those
 	// parts. It fails like a read unless the server owns the start of the first range.
 	CountOwned(ctx context.Context, arcs []ring.Arc, databases Set) (owned []ring.Arc, sizes Sizes, err error)
+	// CountReplicas is like CountOwned, but answers a ReplicaQuery for the owned parts. It fails with ErrUncounted if it
+	// cannot tell.
+	CountReplicas(ctx context.Context, arcs []ring.Arc, q ReplicaQuery) (owned []ring.Arc, n ReplicaCount, err error)
 	// ListDatabases is like node.Process.ListKept, but may skip the records that are not keys of the given databases, and
 	// those beyond the key range of the returned promise.
 	ListDatabases(ctx context.Context, arc ring.Arc, from kv.Cursor, limit int, databases Set) (kv.Listing, error)

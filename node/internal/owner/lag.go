@@ -13,7 +13,8 @@ import (
 )
 
 // This file tracks which replicas are in sync, so that operators can be told (see lag_status.go), and so that a replica
-// that has missed writes does not wait for the next routine repair. Safety does not depend on it.
+// that has missed writes does not wait for the next routine repair. Safety does not depend on it, but the reply to
+// WAIT does.
 //
 // Digests cannot show that a replica is in sync, because they always differ while writes are in flight. Instead, a
 // replica is in sync once a comparison has completed, provided that it has stored every write since that comparison
@@ -80,6 +81,17 @@ func (n *Node) Missed(rng *Range, m kv.Member, records int, err error) {
 	}
 	n.lags.miss(m, rng.Arc, excusedUntil)
 	n.recheckSoon()
+}
+
+// InSync returns the other replicas that are up, and that have every write of the range except for those in flight.
+// Unlike the reports for operators, it excuses no replica during a renewal.
+func (rng *Range) InSync() (replicas []kv.Member) {
+	for _, m := range rng.Group[1:] {
+		if covers(rng.Node.lags.of(m).verified, rng.Arc) && !rng.Node.owner.Suspected(kv.RefOf(m)) {
+			replicas = append(replicas, m)
+		}
+	}
+	return replicas
 }
 
 // HearLost handles a broken connection to the server at addr. That server may restart with fewer records than it has

@@ -116,6 +116,7 @@
 //	listing.go         the lists of keys for scans and prefix watches
 //	listing_skip.go    skipping the records of other databases
 //	count.go           the numbers of keys, for DBSIZE
+//	replicas.go        the number of replicas that have all earlier writes, for WAIT
 //	snapshot.go        snapshots of the whole ring
 //
 // Writes:

@@ -22,9 +22,11 @@ const (
 )
 
 type CountKeysRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Arcs          []*Arc                 `protobuf:"bytes,1,rep,name=arcs,proto3" json:"arcs,omitempty"`             // at least one; they must not overlap
-	Databases     uint32                 `protobuf:"fixed32,2,opt,name=databases,proto3" json:"databases,omitempty"` // bit n selects Redis database n
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Arcs      []*Arc                 `protobuf:"bytes,1,rep,name=arcs,proto3" json:"arcs,omitempty"`             // at least one; they must not overlap
+	Databases uint32                 `protobuf:"fixed32,2,opt,name=databases,proto3" json:"databases,omitempty"` // bit n selects Redis database n
+	// If set, the server counts the replicas of the keys instead. A server that predates this field counts the keys.
+	Replicas      *ReplicaQuery `protobuf:"bytes,3,opt,name=replicas,proto3" json:"replicas,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -73,18 +75,139 @@ func (x *CountKeysRequest) GetDatabases() uint32 {
 	return 0
 }
 
+func (x *CountKeysRequest) GetReplicas() *ReplicaQuery {
+	if x != nil {
+		return x.Replicas
+	}
+	return nil
+}
+
+// ReplicaQuery asks how many replicas have all writes that were committed before the call.
+type ReplicaQuery struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Want          uint32                 `protobuf:"varint,1,opt,name=want,proto3" json:"want,omitempty"`                               // the number at which the server stops waiting for the writes in flight
+	PatienceMs    uint32                 `protobuf:"varint,2,opt,name=patience_ms,json=patienceMs,proto3" json:"patience_ms,omitempty"` // limits that wait
+	AgeMs         int64                  `protobuf:"varint,3,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`                // of the caller's oldest write; the server has no count if a failover may have lost that write
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplicaQuery) Reset() {
+	*x = ReplicaQuery{}
+	mi := &file_chord_v1_count_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplicaQuery) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplicaQuery) ProtoMessage() {}
+
+func (x *ReplicaQuery) ProtoReflect() protoreflect.Message {
+	mi := &file_chord_v1_count_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplicaQuery.ProtoReflect.Descriptor instead.
+func (*ReplicaQuery) Descriptor() ([]byte, []int) {
+	return file_chord_v1_count_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *ReplicaQuery) GetWant() uint32 {
+	if x != nil {
+		return x.Want
+	}
+	return 0
+}
+
+func (x *ReplicaQuery) GetPatienceMs() uint32 {
+	if x != nil {
+		return x.PatienceMs
+	}
+	return 0
+}
+
+func (x *ReplicaQuery) GetAgeMs() int64 {
+	if x != nil {
+		return x.AgeMs
+	}
+	return 0
+}
+
+type ReplicaCount struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Replicas      uint32                 `protobuf:"varint,1,opt,name=replicas,proto3" json:"replicas,omitempty"` // the lowest number among the counted parts, without the owner
+	Complete      bool                   `protobuf:"varint,2,opt,name=complete,proto3" json:"complete,omitempty"` // the ring keeps no more replicas than that
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplicaCount) Reset() {
+	*x = ReplicaCount{}
+	mi := &file_chord_v1_count_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplicaCount) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplicaCount) ProtoMessage() {}
+
+func (x *ReplicaCount) ProtoReflect() protoreflect.Message {
+	mi := &file_chord_v1_count_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplicaCount.ProtoReflect.Descriptor instead.
+func (*ReplicaCount) Descriptor() ([]byte, []int) {
+	return file_chord_v1_count_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ReplicaCount) GetReplicas() uint32 {
+	if x != nil {
+		return x.Replicas
+	}
+	return 0
+}
+
+func (x *ReplicaCount) GetComplete() bool {
+	if x != nil {
+		return x.Complete
+	}
+	return false
+}
+
 type CountKeysResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Arcs          []*Arc                 `protobuf:"bytes,1,rep,name=arcs,proto3" json:"arcs,omitempty"`                 // the counted parts; empty if the server has no counts, so that the caller must list the keys
 	Keys          []int64                `protobuf:"varint,2,rep,packed,name=keys,proto3" json:"keys,omitempty"`         // for each of the 32 databases
 	Expiring      []int64                `protobuf:"varint,3,rep,packed,name=expiring,proto3" json:"expiring,omitempty"` // for each database, the keys with a TTL
+	Replicas      *ReplicaCount          `protobuf:"bytes,4,opt,name=replicas,proto3" json:"replicas,omitempty"`         // in place of keys and expiring, if the request has asked for it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CountKeysResponse) Reset() {
 	*x = CountKeysResponse{}
-	mi := &file_chord_v1_count_proto_msgTypes[1]
+	mi := &file_chord_v1_count_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -96,7 +219,7 @@ func (x *CountKeysResponse) String() string {
 func (*CountKeysResponse) ProtoMessage() {}
 
 func (x *CountKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_count_proto_msgTypes[1]
+	mi := &file_chord_v1_count_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -109,7 +232,7 @@ func (x *CountKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountKeysResponse.ProtoReflect.Descriptor instead.
 func (*CountKeysResponse) Descriptor() ([]byte, []int) {
-	return file_chord_v1_count_proto_rawDescGZIP(), []int{1}
+	return file_chord_v1_count_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *CountKeysResponse) GetArcs() []*Arc {
@@ -133,18 +256,35 @@ func (x *CountKeysResponse) GetExpiring() []int64 {
 	return nil
 }
 
+func (x *CountKeysResponse) GetReplicas() *ReplicaCount {
+	if x != nil {
+		return x.Replicas
+	}
+	return nil
+}
+
 var File_chord_v1_count_proto protoreflect.FileDescriptor
 
 const file_chord_v1_count_proto_rawDesc = "" +
 	"\n" +
-	"\x14chord/v1/count.proto\x12\bchord.v1\x1a\x15chord/v1/common.proto\"S\n" +
+	"\x14chord/v1/count.proto\x12\bchord.v1\x1a\x15chord/v1/common.proto\"\x87\x01\n" +
 	"\x10CountKeysRequest\x12!\n" +
 	"\x04arcs\x18\x01 \x03(\v2\r.chord.v1.ArcR\x04arcs\x12\x1c\n" +
-	"\tdatabases\x18\x02 \x01(\aR\tdatabases\"f\n" +
+	"\tdatabases\x18\x02 \x01(\aR\tdatabases\x122\n" +
+	"\breplicas\x18\x03 \x01(\v2\x16.chord.v1.ReplicaQueryR\breplicas\"Z\n" +
+	"\fReplicaQuery\x12\x12\n" +
+	"\x04want\x18\x01 \x01(\rR\x04want\x12\x1f\n" +
+	"\vpatience_ms\x18\x02 \x01(\rR\n" +
+	"patienceMs\x12\x15\n" +
+	"\x06age_ms\x18\x03 \x01(\x03R\x05ageMs\"F\n" +
+	"\fReplicaCount\x12\x1a\n" +
+	"\breplicas\x18\x01 \x01(\rR\breplicas\x12\x1a\n" +
+	"\bcomplete\x18\x02 \x01(\bR\bcomplete\"\x9a\x01\n" +
 	"\x11CountKeysResponse\x12!\n" +
 	"\x04arcs\x18\x01 \x03(\v2\r.chord.v1.ArcR\x04arcs\x12\x12\n" +
 	"\x04keys\x18\x02 \x03(\x03R\x04keys\x12\x1a\n" +
-	"\bexpiring\x18\x03 \x03(\x03R\bexpiring2T\n" +
+	"\bexpiring\x18\x03 \x03(\x03R\bexpiring\x122\n" +
+	"\breplicas\x18\x04 \x01(\v2\x16.chord.v1.ReplicaCountR\breplicas2T\n" +
 	"\fCountService\x12D\n" +
 	"\tCountKeys\x12\x1a.chord.v1.CountKeysRequest\x1a\x1b.chord.v1.CountKeysResponseB1Z/github.com/chordkv/chord/proto/chord/v1;chordv1b\x06proto3"
 
@@ -160,22 +300,26 @@ func file_chord_v1_count_proto_rawDescGZIP() []byte {
 	return file_chord_v1_count_proto_rawDescData
 }
 
-var file_chord_v1_count_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
+var file_chord_v1_count_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
 var file_chord_v1_count_proto_goTypes = []any{
 	(*CountKeysRequest)(nil),  // 0: chord.v1.CountKeysRequest
-	(*CountKeysResponse)(nil), // 1: chord.v1.CountKeysResponse
-	(*Arc)(nil),               // 2: chord.v1.Arc
+	(*ReplicaQuery)(nil),      // 1: chord.v1.ReplicaQuery
+	(*ReplicaCount)(nil),      // 2: chord.v1.ReplicaCount
+	(*CountKeysResponse)(nil), // 3: chord.v1.CountKeysResponse
+	(*Arc)(nil),               // 4: chord.v1.Arc
 }
 var file_chord_v1_count_proto_depIdxs = []int32{
-	2, // 0: chord.v1.CountKeysRequest.arcs:type_name -> chord.v1.Arc
-	2, // 1: chord.v1.CountKeysResponse.arcs:type_name -> chord.v1.Arc
-	0, // 2: chord.v1.CountService.CountKeys:input_type -> chord.v1.CountKeysRequest
-	1, // 3: chord.v1.CountService.CountKeys:output_type -> chord.v1.CountKeysResponse
-	3, // [3:4] is the sub-list for method output_type
-	2, // [2:3] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	4, // 0: chord.v1.CountKeysRequest.arcs:type_name -> chord.v1.Arc
+	1, // 1: chord.v1.CountKeysRequest.replicas:type_name -> chord.v1.ReplicaQuery
+	4, // 2: chord.v1.CountKeysResponse.arcs:type_name -> chord.v1.Arc
+	2, // 3: chord.v1.CountKeysResponse.replicas:type_name -> chord.v1.ReplicaCount
+	0, // 4: chord.v1.CountService.CountKeys:input_type -> chord.v1.CountKeysRequest
+	3, // 5: chord.v1.CountService.CountKeys:output_type -> chord.v1.CountKeysResponse
+	5, // [5:6] is the sub-list for method output_type
+	4, // [4:5] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_chord_v1_count_proto_init() }
@@ -190,7 +334,7 @@ func file_chord_v1_count_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chord_v1_count_proto_rawDesc), len(file_chord_v1_count_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   2,
+			NumMessages:   4,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

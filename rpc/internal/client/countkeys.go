@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -21,48 +22,93 @@ import (
 )
 
 // CountKeys implements contract.Client.
-func (c internals) CountKeys(ctx context.Context, arcs []ring.Arc, databases census.Set) (total census.Sizes, _ error) {
+func (c internals) CountKeys(ctx context.Context, arcs []ring.Arc, databases census.Set) (total census.Sizes, err error) {
+	request := func() *chordv1.CountKeysRequest { return &chordv1.CountKeysRequest{Databases: uint32(databases)} }
+	err = c.countAtOwners(ctx, arcs, request, func(addr string, m *chordv1.CountKeysResponse) error {
+		if len(m.GetKeys()) != len(total) || len(m.GetExpiring()) != len(total) {
+			return wire.Malformed(addr, wire.BadField("keys", `this list and the list "expiring" must have %d entries`, len(total)))
+		}
+		for db := range total {
+			total[db].Keys += m.GetKeys()[db]
+			total[db].Expiring += m.GetExpiring()[db]
+		}
+		return nil
+	})
+	return total, err
+}
+
+// CountReplicas implements contract.Client.
+func (c internals) CountReplicas(ctx context.Context, arcs []ring.Arc, q census.ReplicaQuery) (census.ReplicaCount, error) {
+	lowest, began := census.ReplicaCount{Replicas: math.MaxInt32, Complete: true}, time.Now()
+	request := func() *chordv1.CountKeysRequest {
+		spent := time.Since(began)
+		return &chordv1.CountKeysRequest{Replicas: &chordv1.ReplicaQuery{
+			Want:       uint32(min(q.Want, lowest.Replicas)),
+			PatienceMs: uint32(max(q.Patience-spent, 0).Milliseconds()),
+			AgeMs:      (q.Age + spent).Milliseconds(),
+		}}
+	}
+	err := c.countAtOwners(ctx, arcs, request, func(_ string, m *chordv1.CountKeysResponse) error {
+		n := m.GetReplicas()
+		if n == nil {
+			return census.ErrUncounted
+		}
+		lowest.Replicas = int(min(uint32(lowest.Replicas), n.GetReplicas()))
+		lowest.Complete = lowest.Complete && n.GetComplete()
+		return nil
+	})
+	if err != nil {
+		return census.ReplicaCount{}, err
+	}
+	return lowest, nil
+}
+
+// addCount adds the response of the server at addr to a result. If it fails, it has added nothing.
+type addCount func(addr string, m *chordv1.CountKeysResponse) error
+
+// countAtOwners sends requests until the responses cover the key ranges. newRequest need not set the key ranges.
+func (c *Client) countAtOwners(ctx context.Context, arcs []ring.Arc, newRequest func() *chordv1.CountKeysRequest, add addCount) error {
 	// Bound: each iteration either removes a part of the key ranges or pauses, and ctx limits the pauses.
 	for retries := 0; len(arcs) > 0; {
 		if _, err := c.Hello(ctx); err == nil && c.listsOffline(ctx, arcs[0]) { // the counts lack the offline writes
-			return total, census.ErrUncounted
+			return census.ErrUncounted
 		}
-		counted, sizes, err := c.countAtOwner(ctx, arcs[:min(len(arcs), wire.MaxArcs)], databases)
+		counted, err := c.countAtOwner(ctx, arcs[:min(len(arcs), wire.MaxArcs)], newRequest, add)
 		switch {
 		case err == nil && len(counted) == 0, errors.Is(err, access.ErrDenied): // see deniedPause
-			return total, census.ErrUncounted
+			return census.ErrUncounted
 		case err == nil:
-			total.Add(&sizes, 1)
 			arcs, retries = withoutArcs(arcs, counted), 0
 			continue
 		case permanent(err):
-			return total, fmt.Errorf("count keys: %w", err)
+			return fmt.Errorf("count keys: %w", err)
 		}
 		if stop := c.backOff(ctx, retries); stop != nil {
-			return total, fmt.Errorf("count keys: %w", err)
+			return fmt.Errorf("count keys: %w", err)
 		}
 		retries++
 	}
-	return total, nil
+	return nil
 }
 
 // maxCountRedirects limits the redirects of one attempt, because servers can briefly name each other as the owner.
 const maxCountRedirects = 3
 
 // countAtOwner sends a request to the owner of the start of the first key range.
-func (c *Client) countAtOwner(ctx context.Context, arcs []ring.Arc, databases census.Set) (counted []ring.Arc, sizes census.Sizes, err error) {
+func (c *Client) countAtOwner(ctx context.Context, arcs []ring.Arc, newRequest func() *chordv1.CountKeysRequest, add addCount) (counted []ring.Arc, err error) {
 	trace, err := c.Lookup(ctx, arcs[0].After.Next(), nil)
 	if err != nil {
-		return nil, sizes, err
+		return nil, err
 	}
-	request := &chordv1.CountKeysRequest{Arcs: wire.ArcsToProto(arcs), Databases: uint32(databases)}
 	addr := trace.Owner.Self.Addr
 	for range 1 + maxCountRedirects {
 		if s := c.servers.get(addr); s != nil && s.deniesCounts() {
-			return nil, sizes, access.ErrDenied
+			return nil, access.ErrDenied
 		}
 		err = c.withServer(ctx, addr, func(ctx context.Context, s *server) (err error) {
-			counted, sizes, err = askCount(ctx, s, request)
+			request := newRequest()
+			request.Arcs = wire.ArcsToProto(arcs)
+			counted, err = askCount(ctx, s, request, add)
 			return err
 		})
 		var redirect *node.NotOwnerError
@@ -71,7 +117,7 @@ func (c *Client) countAtOwner(ctx context.Context, arcs []ring.Arc, databases ce
 		}
 		addr = redirect.Hint.Addr
 	}
-	return counted, sizes, err
+	return counted, err
 }
 
 // deniedPause is how long a server that has denied CountKeys is not asked again. Only servers may ask, and an encrypted
@@ -84,7 +130,7 @@ func (s *server) deniesCounts() bool {
 	return at != nil && time.Since(*at) < deniedPause
 }
 
-func askCount(ctx context.Context, s *server, request *chordv1.CountKeysRequest) (counted []ring.Arc, sizes census.Sizes, err error) {
+func askCount(ctx context.Context, s *server, request *chordv1.CountKeysRequest, add addCount) (counted []ring.Arc, err error) {
 	call := func(ctx context.Context, request *chordv1.CountKeysRequest, opts ...grpc.CallOption) (*chordv1.CountKeysResponse, error) {
 		m, err := chordv1.NewCountServiceClient(s.conn).CountKeys(ctx, request, opts...)
 		if status.Code(err) == codes.Unimplemented { // a server of an earlier release must not be reported as unreachable
@@ -98,22 +144,21 @@ func askCount(ctx context.Context, s *server, request *chordv1.CountKeysRequest)
 		s.countDenied.Store(&now)
 	}
 	if err != nil || len(m.GetArcs()) == 0 {
-		return nil, sizes, err
-	}
-	if len(m.GetKeys()) != len(sizes) || len(m.GetExpiring()) != len(sizes) {
-		return nil, sizes, wire.Malformed(s.addr, wire.BadField("keys", `this list and the list "expiring" must have %d entries`, len(sizes)))
-	}
-	for db := range sizes {
-		sizes[db] = census.Size{Keys: m.GetKeys()[db], Expiring: m.GetExpiring()[db]}
+		return nil, err
 	}
 	for _, part := range m.GetArcs() {
 		arc, err := wire.ArcFromProto("arcs", part)
 		if err != nil {
-			return nil, sizes, wire.Malformed(s.addr, err)
+			return nil, wire.Malformed(s.addr, err)
 		}
 		counted = append(counted, arc)
 	}
-	return counted, sizes, nil
+	if err := add(s.addr, m); errors.Is(err, census.ErrUncounted) {
+		return nil, nil // as if the server had said so, because it has not failed
+	} else if err != nil {
+		return nil, err
+	}
+	return counted, nil
 }
 
 // withoutArcs returns the parts of some key ranges that lie outside the holes.

@@ -1,0 +1,20 @@
+package census
+
+import "time"
+
+// ReplicaQuery asks how many replicas have the writes that some key ranges have committed so far. It serves WAIT.
+type ReplicaQuery struct {
+	// Want is the number of replicas, without the owner, at which an owner stops waiting for the writes in flight.
+	Want int
+	// Patience limits that wait.
+	Patience time.Duration
+	// Age is the time since the caller's oldest write began. An owner does not vouch for a write that a failover may have
+	// lost since then.
+	Age time.Duration
+}
+
+// ReplicaCount is the answer to a ReplicaQuery.
+type ReplicaCount struct {
+	Replicas int  // the lowest number among the key ranges, without their owners
+	Complete bool // the ring keeps no more replicas than that
+}
