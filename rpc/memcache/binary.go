@@ -6,6 +6,7 @@ import (
 
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
+	"github.com/chordkv/chord/rpc/internal/item"
 )
 
 // A packet of the binary protocol is a header, extras, a key and a value. The header has, in network order: magic
@@ -149,7 +150,7 @@ func (q *request) appendPacket(out []byte, s status, extras, key, value []byte) 
 	out = binary.BigEndian.AppendUint32(out, q.packet.opaque)
 	known := uint64(0)
 	if s == 0 && q.op.Kind != node.OpDelete {
-		known = cas(q.result.Version)
+		known = item.CAS(q.result.Version)
 	}
 	out = binary.BigEndian.AppendUint64(out, known)
 	return append(append(append(out, extras...), key...), value...)
@@ -198,6 +199,6 @@ func sayPacketNumber(s *session, q *request, out []byte) []byte {
 	if q.outcome() != done || q.packet.quiet {
 		return sayPacket(s, q, out)
 	}
-	n, _ := unsigned(q.result.Value)
+	n, _ := item.Unsigned(q.result.Value)
 	return q.appendPacket(out, 0, nil, nil, binary.BigEndian.AppendUint64(nil, n))
 }

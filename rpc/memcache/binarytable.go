@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/rpc/internal/item"
 )
 
 // These opcodes are more than rows.
@@ -83,8 +84,8 @@ func packetGet(s *session, q *request, _ []byte) {
 
 func packetTouch(s *session, q *request, extras []byte) {
 	q.op.Kind, q.op.Bare, q.reply = node.OpGet, q.packet.opcode == opTouch, sayPacketValue
-	if life := lifetime(binary.BigEndian.Uint32(extras)); life.over() {
-		q.edit, q.tally = readAndDelete, &s.door.counts.touch
+	if life := lifetime(binary.BigEndian.Uint32(extras)); life.Over() {
+		q.edit, q.tally = &item.Edit{Kind: item.Take}, &s.door.counts.touch
 	} else {
 		s.touch(q.op.Key, life)
 	}
@@ -93,16 +94,19 @@ func packetTouch(s *session, q *request, extras []byte) {
 func packetStore(kind node.Kind, condition node.Condition) func(s *session, q *request, extras []byte) {
 	return func(s *session, q *request, extras []byte) {
 		q.op.Kind, q.op.If, q.tally, q.reply = kind, condition, &s.door.counts.set, sayPacket
+		var life lifetime
 		if kind == node.OpPut {
-			q.op.Flags = uint64(binary.BigEndian.Uint32(extras))
-			lifetime(binary.BigEndian.Uint32(extras[4:])).expire(&q.op)
+			q.op.Flags, life = uint64(binary.BigEndian.Uint32(extras)), lifetime(binary.BigEndian.Uint32(extras[4:]))
+			life.Expire(&q.op)
 		}
 		switch known := q.packet.cas; {
 		case known == 0:
 		case kind == node.OpPut:
-			q.edit, q.tally = ifCAS(known), &s.door.counts.cas
+			q.edit, q.tally = &item.Edit{Kind: item.Store, CAS: new(known), Flags: q.op.Flags, Life: new(life)}, &s.door.counts.cas
+		case kind == node.OpAppend:
+			q.edit = &item.Edit{Kind: item.Append, CAS: new(known)}
 		default:
-			q.edit = (&joining{known: known, before: kind == node.OpPrepend}).edit
+			q.edit = &item.Edit{Kind: item.Prepend, CAS: new(known)}
 		}
 	}
 }
@@ -110,19 +114,18 @@ func packetStore(kind node.Kind, condition node.Condition) func(s *session, q *r
 func packetDelete(s *session, q *request, _ []byte) {
 	q.op.Kind, q.op.If, q.tally, q.reply = node.OpDelete, node.IfPresent, &s.door.counts.delete, sayPacket
 	if q.packet.cas != 0 {
-		q.edit = deleteIfCAS(q.packet.cas)
+		q.edit = &item.Edit{Kind: item.Delete, CAS: new(q.packet.cas)}
 	}
 }
 
 // packetCount reads incr and decr. Its extras are what to add, the first value if there is none, and its lifetime.
 func packetCount(down bool) func(s *session, q *request, extras []byte) {
 	return func(s *session, q *request, extras []byte) {
-		c := &counting{by: binary.BigEndian.Uint64(extras), down: down, known: q.packet.cas}
+		e := &item.Edit{Kind: item.Count, CAS: optionalCAS(new(q.packet.cas)), By: binary.BigEndian.Uint64(extras), Down: down}
 		if born := binary.BigEndian.Uint32(extras[16:]); born != 1<<32-1 { // which is: there must be one
-			initial := binary.BigEndian.Uint64(extras[8:])
-			c.initial, c.born = &initial, lifetime(born)
+			e.Initial, e.Born = binary.BigEndian.Uint64(extras[8:]), new(lifetime(born))
 		}
-		q.edit, q.count, q.tally, q.reply = c.edit, c, &s.door.counts.incr, sayPacketNumber
+		q.edit, q.increments, q.tally, q.reply = e, true, &s.door.counts.incr, sayPacketNumber
 		if down {
 			q.tally = &s.door.counts.decr
 		}

@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/rpc/internal/item"
 )
 
 var classicCommands = []command{
@@ -45,7 +46,7 @@ func readGet(withCAS bool) reader {
 		if !validKeys(args) {
 			return badLine
 		}
-		s.readAll(args, withCAS, nil, &s.door.counts.get)
+		s.readAll(args, withCAS, false, &s.door.counts.get)
 		q.reply = sayEnd
 		return ""
 	}
@@ -60,34 +61,38 @@ func readGat(withCAS bool) reader {
 			return badLifetime
 		case !validKeys(keys):
 			return badLine
-		case life.over(): // what is gone afterwards is still returned
-			s.readAll(keys, withCAS, readAndDelete, &s.door.counts.touch)
+		case life.Over(): // what is gone afterwards is still returned
+			s.readAll(keys, withCAS, true, &s.door.counts.touch)
 		default:
 			for _, key := range keys {
 				s.touch(key, life)
 			}
-			s.readAll(keys, withCAS, nil, nil)
+			s.readAll(keys, withCAS, false, nil)
 		}
 		q.reply = sayEnd
 		return ""
 	}
 }
 
-// readAll makes requests that read keys.
-func (s *session) readAll(keys [][]byte, withCAS bool, e edit, t *tally) {
+// readAll makes requests that read keys. If take is set, they also delete the keys.
+func (s *session) readAll(keys [][]byte, withCAS, take bool, t *tally) {
 	reply := sayValue
 	if withCAS {
 		reply = sayValueAndCAS
 	}
 	for _, key := range keys {
-		s.add(&request{op: node.Op{Kind: node.OpGet, Key: key}, edit: e, name: key, tally: t, reply: reply}, nil)
+		q := request{op: node.Op{Kind: node.OpGet, Key: key}, name: key, tally: t, reply: reply}
+		if take {
+			q.edit = &item.Edit{Kind: item.Take}
+		}
+		s.add(&q, nil)
 	}
 }
 
 // touch makes a request that gives a key a lifetime, before another one reads it.
 func (s *session) touch(key []byte, life lifetime) {
 	q := request{op: node.Op{Kind: node.OpTouch, Key: key}, tally: &s.door.counts.touch, reply: sayTouched}
-	life.expire(&q.op)
+	life.Expire(&q.op)
 	s.add(&q, nil)
 }
 
@@ -112,10 +117,10 @@ func (s *session) value(q *request, out []byte, withCAS bool) []byte {
 		return out
 	}
 	out = append(append(out, "VALUE "...), q.name...)
-	out = strconv.AppendUint(append(out, ' '), q.result.Flags&clientFlags, 10)
+	out = strconv.AppendUint(append(out, ' '), q.result.Flags&item.ClientFlags, 10)
 	out = strconv.AppendInt(append(out, ' '), int64(len(q.result.Value)), 10)
 	if withCAS {
-		out = strconv.AppendUint(append(out, ' '), cas(q.result.Version), 10)
+		out = strconv.AppendUint(append(out, ' '), item.CAS(q.result.Version), 10)
 	}
 	out = append(append(out, "\r\n"...), q.result.Value...)
 	return append(out, "\r\n"...)
@@ -133,15 +138,15 @@ func sayEnd(s *session, q *request, out []byte) []byte {
 // store reads the commands that write a value.
 func store(kind node.Kind, condition node.Condition, w words) reader {
 	return func(s *session, args [][]byte, q *request) string {
-		flags, ok := unsigned(args[1])
+		flags, ok := item.Unsigned(args[1])
 		life, ok2 := readLifetime(args[2])
 		if !ok || !ok2 || !validKeys(args[:1]) {
 			return badLine
 		}
 		q.op = node.Op{Kind: kind, If: condition, Key: args[0]}
 		if kind == node.OpPut {
-			q.op.Flags = flags & clientFlags
-			life.expire(&q.op)
+			q.op.Flags = flags & item.ClientFlags
+			life.Expire(&q.op)
 		}
 		q.tally, q.words, q.reply = &s.door.counts.set, &w, sayOutcome
 		return ""
@@ -151,12 +156,13 @@ func store(kind node.Kind, condition node.Condition, w words) reader {
 var readWrite = store(node.OpPut, node.Always, words{done: "STORED", missing: "NOT_FOUND", exists: "EXISTS"})
 
 func readCAS(s *session, args [][]byte, q *request) string {
-	known, ok := unsigned(args[4])
+	known, ok := item.Unsigned(args[4])
 	if !ok {
 		return badLine
 	}
 	trouble := readWrite(s, args, q)
-	q.edit, q.tally = ifCAS(known), &s.door.counts.cas
+	life, _ := readLifetime(args[2]) // readWrite has checked it
+	q.edit, q.tally = &item.Edit{Kind: item.Store, CAS: &known, Flags: q.op.Flags, Life: &life}, &s.door.counts.cas
 	return trouble
 }
 
@@ -185,7 +191,7 @@ func readTouch(s *session, args [][]byte, q *request) string {
 		return badLifetime
 	}
 	q.op = node.Op{Kind: node.OpTouch, Key: args[0]}
-	life.expire(&q.op)
+	life.Expire(&q.op)
 	q.tally, q.words, q.reply = &s.door.counts.touch, &words{done: "TOUCHED", missing: "NOT_FOUND"}, sayOutcome
 	return ""
 }
@@ -196,12 +202,11 @@ func count(down bool) reader {
 		if !validKeys(args[:1]) {
 			return badLine
 		}
-		by, ok := unsigned(args[1])
+		by, ok := item.Unsigned(args[1])
 		if !ok {
 			return "CLIENT_ERROR invalid numeric delta argument"
 		}
-		q.count = &counting{by: by, down: down}
-		q.op.Key, q.edit = args[0], q.count.edit
+		q.op.Key, q.edit, q.increments = args[0], &item.Edit{Kind: item.Count, By: by, Down: down}, true
 		q.tally, q.words, q.reply = &s.door.counts.incr, &words{missing: "NOT_FOUND"}, sayNumber
 		if down {
 			q.tally = &s.door.counts.decr

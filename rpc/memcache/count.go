@@ -8,35 +8,25 @@ import (
 
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
+	"github.com/chordkv/chord/rpc/internal/item"
 )
 
-// This file executes incr, decr and ma. The key's owner does the arithmetic if it can. A read followed by a conditional
-// write handles the remaining cases, but allows only one change per round trip, and fails on a busy counter.
-
-// counting adds to a number, or takes away from it.
-type counting struct {
-	by      uint64
-	down    bool
-	known   uint64    // the only CAS number that the key may have; 0: any
-	life    *lifetime // what the number gets; nil: it keeps its own
-	initial *uint64   // what a key without a value gets; nil: there must be one
-	born    lifetime  // that of the initial one
-}
+// This file executes incr, decr and ma as increments at the key's owner, which costs less than an edit.
 
 // errNeedsEdit means that nothing was applied, and that the request's edit must decide the outcome.
-var errNeedsEdit = errors.New("the owner cannot change this number")
+var errNeedsEdit = errors.New("an increment cannot change this number")
 
-// atOwner changes the number without reading it first.
-func (c *counting) atOwner(ctx context.Context, keys *door.Keys, key []byte) (node.Result, error) {
-	if c.known != 0 || c.by > math.MaxInt64 {
+// increment executes an edit of the kind item.Count without reading the number first.
+func increment(ctx context.Context, keys *door.Keys, e *item.Edit) (node.Result, error) {
+	if e.CAS != nil || e.By > math.MaxInt64 {
 		return node.Result{}, errNeedsEdit
 	}
-	op := node.Op{Kind: node.OpIncrement, Key: key, If: node.IfPresent, Add: int64(c.by), Unsigned: true}
-	if c.down {
+	op := node.Op{Kind: node.OpIncrement, Key: e.Key, If: node.IfPresent, Add: int64(e.By), Unsigned: true}
+	if e.Down {
 		op.Add = -op.Add
 	}
-	if c.life != nil {
-		c.life.expire(&op)
+	if e.Life != nil {
+		e.Life.Expire(&op)
 	}
 	// Bound: each further iteration needs another client to create the key, and the key to disappear again.
 	for {
@@ -46,11 +36,11 @@ func (c *counting) atOwner(ctx context.Context, keys *door.Keys, key []byte) (no
 			return node.Result{Found: true, Value: strconv.AppendInt(nil, r.Number, 10), Version: r.Version}, nil
 		case !isConflict(err, node.Missing):
 			return node.Result{}, orNeedsEdit(err)
-		case c.initial == nil:
+		case e.Born == nil:
 			return node.Result{}, err
 		}
-		create := node.Op{Kind: node.OpPut, Key: key, If: node.IfAbsent, Value: strconv.AppendUint(nil, *c.initial, 10)}
-		c.born.expire(&create)
+		create := node.Op{Kind: node.OpPut, Key: e.Key, If: node.IfAbsent, Value: strconv.AppendUint(nil, e.Initial, 10)}
+		e.Born.Expire(&create)
 		r, err = keys.Do(ctx, create)
 		if !isConflict(err, node.Exists) {
 			return node.Result{Found: true, Value: create.Value, Version: r.Version}, orNeedsEdit(err)
@@ -72,43 +62,4 @@ func orNeedsEdit(err error) error {
 		return errNeedsEdit
 	}
 	return err
-}
-
-func (c *counting) edit(_ *request, old *node.Result) (*node.Op, node.Result, error) {
-	write := &node.Op{Kind: node.OpPut, Flags: old.Flags}
-	var n uint64
-	switch {
-	case !old.Found && c.initial == nil:
-		return nil, node.Result{}, refused(node.Missing, old)
-	case !old.Found:
-		n = *c.initial
-		c.born.expire(write)
-	case c.known != 0 && c.known != cas(old.Version) && len(old.Value) > 0:
-		return nil, node.Result{}, refused(node.Changed, old)
-	default:
-		err := readable(old)
-		if err == nil {
-			n, err = c.add(old)
-		}
-		if err != nil {
-			return nil, node.Result{}, err
-		}
-		if c.life != nil {
-			c.life.expire(write)
-		}
-	}
-	write.Value = strconv.AppendUint(nil, n, 10)
-	return write, node.Result{Found: true, Value: write.Value, Flags: write.Flags, Left: left(write, old)}, nil
-}
-
-// add returns the number that follows. Above the largest one comes 0; below 0 nothing does.
-func (c *counting) add(old *node.Result) (uint64, error) {
-	n, ok := unsigned(old.Value)
-	switch {
-	case !ok:
-		return 0, refused(node.NotNumber, old)
-	case !c.down:
-		return n + c.by, nil
-	}
-	return n - min(n, c.by), nil
 }

@@ -2,23 +2,14 @@ package memcache
 
 import (
 	"context"
-	"errors"
 	"net"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/chordkv/chord/internal/redis/quota"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
-)
-
-// A value's flags are the client's in their lower half. Above them are the marks of the meta commands, which no other
-// reader has to know.
-const (
-	clientFlags uint64 = 1<<32 - 1
-	stale       uint64 = 1 << 32 // the value is out of date, and whoever reads it is told so
-	claimed     uint64 = 1 << 33 // one client was told to replace it
+	"github.com/chordkv/chord/rpc/internal/item"
 )
 
 // Config configures a [Door]. The fields Keys and MaxValue are required.
@@ -82,38 +73,14 @@ func (d *Door) forget(s *session) {
 	delete(d.sessions, s)
 }
 
-// update carries out a request that reads before it writes.
-func (d *Door) update(ctx context.Context, q *request) {
-	if q.count != nil {
-		q.result, q.err = q.count.atOwner(ctx, d.keys, q.op.Key)
-		if !errors.Is(q.err, errNeedsEdit) {
-			return
-		}
-	}
-	var now node.Result
-	var writes bool
-	r, err := d.keys.Update(ctx, q.op.Key, func(old *node.Result) (op *node.Op, err error) {
-		op, now, err = q.edit(q, old)
-		writes = op != nil
-		return op, err
-	})
-	if writes {
-		now.Version = r.Version
-	}
-	if !q.quiet {
-		quota.From(ctx).Force(len(now.Value)) // Update has admitted the value, and the reply still needs it
-	}
-	q.result, q.err = now, err
-}
-
 // settle ends a request that the ring has answered.
 func (d *Door) settle(ctx context.Context, q *request) {
-	if q.meta != nil && q.edit == nil && q.err == nil && q.op.Kind == node.OpGet && q.result.Flags&(stale|claimed) == stale {
-		q.edit = claim
+	if q.meta != nil && q.edit == nil && q.err == nil && q.op.Kind == node.OpGet && q.result.Flags&(item.Stale|item.Claimed) == item.Stale {
+		q.edit = &item.Edit{Kind: item.Claim}
 		d.update(ctx, q)
 	}
 	if q.err == nil && q.op.Kind == node.OpGet {
-		q.err = readable(&q.result)
+		q.err = refused(item.Unreadable(&q.result))
 	}
 	if q.tally != nil {
 		q.tally.count(q.outcome())

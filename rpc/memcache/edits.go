@@ -1,68 +1,121 @@
 package memcache
 
 import (
-	"slices"
+	"context"
+	"errors"
+	"fmt"
+	"time"
 
+	"github.com/chordkv/chord/internal/contract"
+	"github.com/chordkv/chord/internal/redis/quota"
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/rpc/door"
+	"github.com/chordkv/chord/rpc/internal/item"
 )
 
-// ifCAS writes what the request says if the key still has the version that the client knows.
-func ifCAS(known uint64) edit {
-	return func(q *request, old *node.Result) (*node.Op, node.Result, error) {
-		switch {
-		case !old.Found:
-			return nil, node.Result{}, refused(node.Missing, old)
-		case cas(old.Version) != known:
-			return nil, node.Result{}, refused(node.Changed, old)
+// This file executes the requests that read before they write. On a quiet key, that takes a read and a conditional
+// write. On a busy key the condition would keep failing, so the edit runs as a program at the key's owner. Quiet keys
+// do without a program because its reply is stored with the key, and because many edits turn out to write nothing.
+
+const (
+	// busyWithin is how recently a key must have changed for an edit to skip the conditional write.
+	busyWithin = 50 * time.Millisecond
+	// cheapReply is the size of a value up to which a program may return it without an earlier conflict.
+	cheapReply = 256
+)
+
+// update carries out a request that has an edit.
+func (d *Door) update(ctx context.Context, q *request) {
+	e := q.edit
+	e.Key, e.Value, e.Bare = q.op.Key, q.op.Value, q.op.Bare
+	if q.increments {
+		q.result, q.err = increment(ctx, d.keys, e)
+		if !errors.Is(q.err, errNeedsEdit) {
+			return
 		}
-		return &q.op, node.Result{Found: true}, nil
 	}
+	out, err := d.editOnce(ctx, e)
+	if errors.Is(err, door.ErrBusy) {
+		out, err = d.editAtOwner(ctx, e)
+	}
+	if errors.Is(err, item.ErrDeclined) {
+		out, err = editWith(ctx, e, d.keys.Update, func(*node.Result, *item.Outcome) bool { return false })
+	}
+	if !q.quiet {
+		quota.From(ctx).Force(len(out.Value)) // the value has been admitted, and the reply still needs it
+	}
+	q.accept(&out, err)
 }
 
-// joining puts the value of the request behind what is there, or before it.
-type joining struct {
-	before bool
-	known  uint64    // the only CAS number that the key may have; 0: any
-	born   *lifetime // what a value gets that had none to be joined to; nil: there must be one
-	flags  uint64    // of that one
+// editOnce attempts a conditional write, unless that is likely to fail. If the key is busy, the error is door.ErrBusy.
+func (d *Door) editOnce(ctx context.Context, e *item.Edit) (item.Outcome, error) {
+	return editWith(ctx, e, d.keys.Internal(contract.InModule{}).UpdateOnce, func(old *node.Result, out *item.Outcome) bool {
+		recent := old.Found && time.Since(time.UnixMilli(old.Version.Millis())) < busyWithin
+		return recent && e.CAS == nil && len(out.Value) <= cheapReply // a matching CAS value shows that the key is quiet
+	})
 }
 
-func (j *joining) edit(q *request, old *node.Result) (*node.Op, node.Result, error) {
-	write := &node.Op{Kind: node.OpPut, Flags: old.Flags & clientFlags}
-	switch err := readable(old); {
-	case err != nil:
-		return nil, node.Result{}, err
-	case !old.Found && (j.born == nil || j.known != 0):
-		return nil, node.Result{}, refused(node.Missing, old)
-	case !old.Found:
-		write.Flags = j.flags
-		j.born.expire(write)
-	case j.known != 0 && j.known != cas(old.Version):
-		return nil, node.Result{}, refused(node.Changed, old)
-	}
-	first, second := old.Value, q.op.Value
-	if j.before {
-		first, second = second, first
-	}
-	write.Value = slices.Concat(first, second)
-	return write, node.Result{Found: true, Size: len(write.Value)}, nil
-}
+// updater is door.Keys.Update or a variant of it.
+type updater func(ctx context.Context, key []byte, change door.Change) (node.Result, error)
 
-// deleteIfCAS deletes what has the version that the client knows.
-func deleteIfCAS(known uint64) edit {
-	return func(q *request, old *node.Result) (*node.Op, node.Result, error) {
-		write, now, err := ifCAS(known)(q, old)
-		if err == nil {
-			write = &node.Op{Kind: node.OpDelete}
+// editWith applies an edit on this server. It fails with door.ErrBusy instead of a write for which busy reports true.
+func editWith(ctx context.Context, e *item.Edit, update updater, busy func(*node.Result, *item.Outcome) bool) (out item.Outcome, err error) {
+	var write *node.Op
+	r, err := update(ctx, e.Key, func(old *node.Result) (*node.Op, error) {
+		write, out = e.Apply(old)
+		if write != nil && busy(old, &out) {
+			return nil, door.ErrBusy
 		}
-		return write, now, err
+		return write, nil
+	})
+	if write != nil {
+		out.Version = r.Version
+	}
+	return out, err
+}
+
+// editAtOwner runs an edit as a program. After item.ErrDeclined, the program has had no effect.
+func (d *Door) editAtOwner(ctx context.Context, e *item.Edit) (item.Outcome, error) {
+	if !d.keys.Changes(ctx, e.Key) { // the owner does not check permissions
+		return item.Outcome{}, item.ErrDeclined
+	}
+	r, err := d.keys.Do(ctx, door.Program(e.Key, e.Program(), true))
+	if door.FailureOf(err) == door.Invalid {
+		return item.Outcome{}, item.ErrDeclined
+	}
+	if err != nil {
+		return item.Outcome{}, err
+	}
+	out, err := item.ParseReply(r.Value)
+	if err != nil && !errors.Is(err, item.ErrDeclined) {
+		err = fmt.Errorf("%w: decode the owner's reply: %w", node.ErrUnknown, err)
+	}
+	return out, err
+}
+
+// accept sets the result of a request from the outcome of its edit.
+func (q *request) accept(out *item.Outcome, err error) {
+	if q.err = err; err == nil {
+		q.err = refused(out.Refused)
+	}
+	if q.edit.Kind == item.Claim && q.err == nil && out.Flags&item.Stale == 0 {
+		// The item has been replaced since it was read, perhaps by a later command of the same pipeline. The client gets
+		// the stale item, and was the first to see it.
+		q.meta.won, q.meta.before = true, q.result.Left
+		return
+	}
+	q.result = node.Result{
+		Found: out.Found, Value: out.Value, Size: out.Size, Flags: out.Flags, Left: out.Left, Version: out.Version, Expires: out.Expires,
+	}
+	if m := q.meta; m != nil {
+		m.before, m.made, m.won = out.Before, out.Missed, out.Won
 	}
 }
 
-// readAndDelete is a read with a lifetime that is over.
-func readAndDelete(_ *request, old *node.Result) (*node.Op, node.Result, error) {
-	if err := readable(old); err != nil || !old.Found {
-		return nil, *old, err
+// optionalCAS returns nil for 0, which some commands take to mean any CAS value.
+func optionalCAS(known *uint64) *uint64 {
+	if known == nil || *known == 0 {
+		return nil
 	}
-	return &node.Op{Kind: node.OpDelete}, *old, nil
+	return known
 }

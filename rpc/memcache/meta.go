@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/rpc/internal/item"
 )
 
 // metaCommands have flags of one letter behind the key, some with a value right behind the letter.
@@ -85,10 +86,10 @@ func (m *meta) parse(args [][]byte) (trouble string) {
 				m.mode = value[0]
 			}
 		case 'F':
-			m.client, ok = unsigned(value)
-			m.client, wrong = m.client&clientFlags, badLine
+			m.client, ok = item.Unsigned(value)
+			m.client, wrong = m.client&item.ClientFlags, badLine
 		case 'C':
-			m.known, ok = pointer(unsigned(value))
+			m.known, ok = pointer(item.Unsigned(value))
 		case 'T':
 			m.life, ok = pointer(readLifetime(value))
 			m.final = m.born != nil
@@ -98,10 +99,10 @@ func (m *meta) parse(args [][]byte) (trouble string) {
 			m.soon, ok = pointer(readLifetime(value))
 			m.renewed = m.life != nil
 		case 'J':
-			m.initial, ok = unsigned(value)
+			m.initial, ok = item.Unsigned(value)
 			wrong = "CLIENT_ERROR invalid numeric initial value"
 		case 'D':
-			m.by, ok = unsigned(value)
+			m.by, ok = item.Unsigned(value)
 			wrong = "CLIENT_ERROR invalid numeric delta value"
 		default: // E too: the owner of a key numbers its versions
 			return "CLIENT_ERROR invalid flag"
@@ -113,12 +114,12 @@ func (m *meta) parse(args [][]byte) (trouble string) {
 	return trouble
 }
 
-// first returns the lifetime of a value that is made because there was none.
-func (m *meta) first() lifetime {
+// first returns the lifetime of a value that is made because there was none, or nil if none is to be made.
+func (m *meta) first() *lifetime {
 	if m.final {
-		return *m.life
+		return m.life
 	}
-	return *m.born
+	return m.born
 }
 
 func pointer[T any](v T, ok bool) (*T, bool) { return &v, ok }
@@ -172,9 +173,9 @@ func (q *request) appendFlags(out []byte, letters string) []byte {
 		letter := flag[0]
 		switch { // what comes behind a lifetime sees its effect
 		case letter == 'T':
-			left = m.life.left()
+			left = m.life.Left()
 		case letter == 'N' && m.made:
-			left = m.born.left()
+			left = m.born.Left()
 		}
 		if strings.IndexByte(letters, letter) < 0 {
 			continue
@@ -188,13 +189,13 @@ func (q *request) appendFlags(out []byte, letters string) []byte {
 				out = append(out, " b"...)
 			}
 		case 'c':
-			out = strconv.AppendUint(out, cas(r.Version), 10)
+			out = strconv.AppendUint(out, item.CAS(r.Version), 10)
 		case 's':
 			out = strconv.AppendInt(out, int64(q.size()), 10)
 		case 'f':
-			out = strconv.AppendUint(out, r.Flags&clientFlags, 10)
+			out = strconv.AppendUint(out, r.Flags&item.ClientFlags, 10)
 		case 't':
-			out = strconv.AppendInt(out, secondsLeft(left), 10)
+			out = strconv.AppendInt(out, item.Seconds(left), 10)
 		case 'l':
 			out = strconv.AppendInt(out, age(r), 10)
 		case 'h':
@@ -215,14 +216,6 @@ func (q *request) size() int {
 		return len(q.op.Value)
 	}
 	return int(q.result.Number)
-}
-
-// secondsLeft is how clients read how long a value stays: -1 is for ever.
-func secondsLeft(left time.Duration) int64 {
-	if left == 0 {
-		return -1
-	}
-	return int64((left + time.Second - 1) / time.Second)
 }
 
 // age returns the seconds since a value was written.

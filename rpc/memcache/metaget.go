@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/rpc/internal/item"
 )
 
 // metaGet makes the request of mg. It only reads, unless the flags change something, or the value is marked as stale:
@@ -16,52 +17,9 @@ func metaGet(s *session, q *request) string {
 		q.tally = &s.door.counts.touch
 	}
 	if m.life != nil || m.born != nil || m.soon != nil {
-		q.edit = readAndMark
+		q.edit = &item.Edit{Kind: item.Read, Life: m.life, Born: m.first(), Soon: m.soon, Renewed: m.renewed}
 	}
 	return ""
-}
-
-// readAndMark is the edit of mg.
-func readAndMark(q *request, old *node.Result) (*node.Op, node.Result, error) {
-	m := q.meta
-	if m.won, m.made = false, !old.Found; m.made {
-		if m.born == nil {
-			return nil, *old, nil
-		}
-		write := &node.Op{Kind: node.OpPut, Flags: claimed}
-		m.first().expire(write)
-		m.won = true
-		return write, node.Result{Found: true, Left: left(write, old)}, nil
-	}
-	if err := readable(old); err != nil {
-		return nil, node.Result{}, err
-	}
-	now, write := *old, &node.Op{Kind: node.OpTouch}
-	m.before = old.Left
-	stays := old.Left
-	if m.renewed {
-		stays = m.life.left()
-	}
-	if m.won = old.Flags&claimed == 0 && (old.Flags&stale != 0 || m.soon != nil && m.soon.after(stays)); m.won {
-		write = &node.Op{Kind: node.OpPut, Value: old.Value, Flags: old.Flags | claimed}
-	}
-	if m.life != nil {
-		m.life.expire(write)
-	} else if !m.won {
-		return nil, now, nil
-	}
-	now.Left = left(write, old)
-	return write, now, nil
-}
-
-// claim is the edit of a client that has read a stale value. It is told to replace it if it comes first. If the value
-// has been replaced since, perhaps by what the client has sent together with the read, there is nothing to mark.
-func claim(q *request, old *node.Result) (*node.Op, node.Result, error) {
-	if old.Flags&stale != 0 {
-		return readAndMark(q, old)
-	}
-	q.meta.won, q.meta.before = true, q.result.Left
-	return nil, q.result, nil
 }
 
 func sayMetaGet(_ *session, q *request, out []byte) []byte {
@@ -75,15 +33,15 @@ func sayMetaGet(_ *session, q *request, out []byte) []byte {
 	case failed:
 		return line(out, q.trouble())
 	}
-	value := m.value && (m.known == nil || *m.known != cas(r.Version)) // or the client has it
+	value := m.value && (m.known == nil || *m.known != item.CAS(r.Version)) // or the client has it
 	if out = append(out, "HD"...); value {
 		out = strconv.AppendInt(append(out[:len(out)-2], "VA "...), int64(len(r.Value)), 10)
 	}
 	out = q.appendFlags(out, "stcflhOk")
-	if r.Flags&claimed != 0 {
+	if r.Flags&item.Claimed != 0 {
 		out = append(out, " Z"...)
 	}
-	if r.Flags&stale != 0 {
+	if r.Flags&item.Stale != 0 {
 		out = append(out, " X"...)
 	}
 	if m.won {
@@ -113,11 +71,11 @@ func readDebug(_ *session, args [][]byte, q *request) string {
 		}
 		exp := int64(-1)
 		if q.result.Left > 0 {
-			exp = secondsLeft(q.result.Left)
+			exp = item.Seconds(q.result.Left)
 		}
 		out = strconv.AppendInt(append(append(append(out, "ME "...), q.name...), " exp="...), exp, 10)
 		out = strconv.AppendInt(append(out, " la="...), age(&q.result), 10)
-		out = strconv.AppendUint(append(out, " cas="...), cas(q.result.Version), 10)
+		out = strconv.AppendUint(append(out, " cas="...), item.CAS(q.result.Version), 10)
 		out = strconv.AppendInt(append(out, " fetch=no cls=1 size="...), int64(q.result.Size), 10)
 		return line(out, "")
 	}

@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/rpc/internal/item"
 )
 
 const badCountMode = "CLIENT_ERROR invalid mode for ma M token"
@@ -20,7 +21,8 @@ func metaSet(s *session, q *request) string {
 	switch m.mode {
 	case 0, 'S', 'R':
 		if m.known != nil {
-			q.edit, q.tally = storeIfCAS, &s.door.counts.cas
+			q.edit = &item.Edit{Kind: item.Store, CAS: m.known, Flags: m.client, Life: &life, Stale: m.stale}
+			q.tally = &s.door.counts.cas
 		} else if m.mode == 'R' {
 			q.op.If = node.IfPresent
 		}
@@ -28,11 +30,10 @@ func metaSet(s *session, q *request) string {
 		q.op.If = node.IfAbsent
 	case 'A', 'P':
 		if m.known != nil || m.born != nil {
-			j := joining{before: m.mode == 'P', born: m.born, flags: m.client}
-			if m.known != nil {
-				j.known = *m.known
+			q.edit = &item.Edit{Kind: item.Append, CAS: optionalCAS(m.known), Flags: m.client, Born: m.born}
+			if m.mode == 'P' {
+				q.edit.Kind = item.Prepend
 			}
-			q.edit = j.edit
 			return ""
 		}
 		if q.op.Kind, q.op.If = node.OpAppend, node.IfPresent; m.mode == 'P' {
@@ -43,20 +44,8 @@ func metaSet(s *session, q *request) string {
 		return "CLIENT_ERROR invalid mode for ms M token"
 	}
 	q.op.Flags = m.client
-	life.expire(&q.op)
+	life.Expire(&q.op)
 	return ""
-}
-
-// storeIfCAS is the edit of ms with a CAS number. With I, an older one leaves a stale value, which stays no longer than
-// what it takes the place of.
-func storeIfCAS(q *request, old *node.Result) (*node.Op, node.Result, error) {
-	write, now, err := ifCAS(*q.meta.known)(q, old)
-	if old.Found && err != nil && q.meta.stale && *q.meta.known < cas(old.Version) {
-		write = &node.Op{Kind: node.OpPut, Value: q.op.Value, Flags: q.op.Flags | stale | old.Flags&claimed}
-		now, err = node.Result{Found: true}, nil
-	}
-	now.Size = len(q.op.Value)
-	return write, now, err
 }
 
 // metaDelete makes the request of md.
@@ -64,65 +53,27 @@ func metaDelete(s *session, q *request) string {
 	m := q.meta
 	q.op.Kind, q.op.If, q.tally, q.reply = node.OpDelete, node.IfPresent, &s.door.counts.delete, sayMeta("Ok")
 	if m.stale || m.empty {
-		q.edit = mark
+		q.edit = &item.Edit{Kind: item.Mark, CAS: m.known, Flags: m.client, Life: m.life, Stale: m.stale, Empty: m.empty}
 	} else if m.known != nil {
-		q.edit = deleteIfCAS(*m.known)
+		q.edit = &item.Edit{Kind: item.Delete, CAS: m.known}
 	}
 	return ""
-}
-
-// mark is the edit of md where the key keeps a value.
-func mark(q *request, old *node.Result) (*node.Op, node.Result, error) {
-	m := q.meta
-	switch {
-	case !old.Found:
-		return nil, node.Result{}, refused(node.Missing, old)
-	case m.known != nil && *m.known != cas(old.Version):
-		return nil, node.Result{}, refused(node.Changed, old)
-	}
-	if err := readable(old); err != nil {
-		return nil, node.Result{}, err
-	}
-	write := &node.Op{Kind: node.OpPut, Value: old.Value, Flags: old.Flags & clientFlags}
-	if m.empty {
-		write.Value, write.Flags, write.TTL = nil, m.client, node.Forever
-	}
-	if m.stale {
-		write.Flags |= stale
-	}
-	if m.life != nil {
-		write.TTL = 0
-		m.life.expire(write)
-	}
-	return write, node.Result{Found: true}, nil
 }
 
 // metaCount makes the request of ma.
 func metaCount(s *session, q *request) string {
 	m := q.meta
-	c := &counting{by: m.by, life: m.life}
+	e := &item.Edit{Kind: item.Count, CAS: optionalCAS(m.known), Life: m.life, Born: m.first(), By: m.by, Initial: m.initial}
 	q.tally, q.reply = &s.door.counts.incr, sayMetaCount
 	switch m.mode {
 	case 0, 'I', '+':
 	case 'D', '-':
-		c.down, q.tally = true, &s.door.counts.decr
+		e.Down, q.tally = true, &s.door.counts.decr
 	default:
 		return badCountMode
 	}
-	if m.known != nil {
-		c.known = *m.known
-	}
-	if m.born != nil {
-		c.initial, c.born = &m.initial, m.first()
-	}
-	q.edit = func(q *request, old *node.Result) (*node.Op, node.Result, error) {
-		m.before, m.made = old.Left, !old.Found
-		return c.edit(q, old)
-	}
 	wantsTTL := slices.ContainsFunc(m.flags, func(flag []byte) bool { return flag[0] == 't' })
-	if !wantsTTL { // which the result of an increment lacks
-		q.count = c
-	}
+	q.edit, q.increments = e, !wantsTTL // the result of an increment lacks the TTL
 	return ""
 }
 

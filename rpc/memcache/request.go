@@ -7,14 +7,15 @@ import (
 	"github.com/chordkv/chord/internal/load"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
+	"github.com/chordkv/chord/rpc/internal/item"
 )
 
 // request is what a command asks of one key, or an answer that needs no ring.
 type request struct {
-	op     node.Op   // with Kind 0 and without edit: nothing
-	edit   edit      // instead of op: what is written depends on what is there
-	count  *counting // if set, the key's owner may be able to do the edit
-	quiet  bool      // no client waits for the outcome
+	op node.Op // with Kind 0 and without edit: nothing
+	edit *item.Edit // instead of op, which still has its key and value: what is written depends on what is there
+	increments bool // the edit is a count whose reply an increment can provide
+	quiet bool // no client waits for the outcome
 	tally  *tally
 	metric *door.Command // nil: it is a part of another one
 
@@ -28,11 +29,6 @@ type request struct {
 	meta   *meta                                           // of a meta command
 	packet packet                                          // of the binary protocol
 }
-
-// edit decides a request that reads before it writes. From old, what the key has, it makes the write that replaces it,
-// nil if nothing is to change, and now, which is the client's answer and gets the version of the write. It may be
-// called again: see door.Change.
-type edit func(q *request, old *node.Result) (write *node.Op, now node.Result, err error)
 
 // outcome is how a request ended, as all protocols of memcached know it.
 type outcome uint8
@@ -102,26 +98,12 @@ func (q *request) trouble() string {
 	return "SERVER_ERROR try again, nothing applied"
 }
 
-// cas is a version as clients know it: the part that tells the versions of a key apart, unless two processes took
-// themselves for the owner in the same millisecond.
-func cas(v node.Version) uint64 { return v.Time }
-
-// refused is how an edit says that it does not write.
-func refused(c node.Conflict, old *node.Result) error {
-	return &node.ConditionError{Conflict: c, Found: old.Found, Version: old.Version}
-}
-
-// readable refuses values that clients of memcached cannot read.
-func readable(r *node.Result) error {
-	switch {
-	case !r.Found:
+// refused returns the error for a conflict, or nil for 0.
+func refused(c node.Conflict) error {
+	if c == 0 {
 		return nil
-	case r.Form != node.Plain:
-		return refused(node.WrongForm, r)
-	case r.Manifest:
-		return refused(node.Chunked, r)
 	}
-	return nil
+	return &node.ConditionError{Conflict: c, Found: c != node.Missing}
 }
 
 // replaces reports whether the request writes a value whatever is there.

@@ -9,6 +9,7 @@ import (
 	"github.com/chordkv/chord/internal/contract/census"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
+	"github.com/chordkv/chord/rpc/internal/item"
 )
 
 // version is that of the memcached whose commands these are.
@@ -31,7 +32,7 @@ func answer(text string) reader {
 }
 
 func readVerbosity(s *session, args [][]byte, q *request) string {
-	if _, ok := unsigned(args[0]); !ok {
+	if _, ok := item.Unsigned(args[0]); !ok {
 		return badLine
 	}
 	return answer("OK")(s, args, q)
@@ -66,8 +67,8 @@ func (s *session) clear(ctx context.Context) error {
 	delay := *s.clearing
 	s.clearing = nil
 	s.unawaited.tasks.Wait()
-	if delay > 0 && !delay.over() {
-		time.AfterFunc(delay.left(), func() {
+	if delay > 0 && !delay.Over() {
+		time.AfterFunc(delay.Left(), func() {
 			_ = s.door.clear(context.Background()) // nobody waits for it
 		})
 		return nil

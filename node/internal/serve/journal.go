@@ -204,7 +204,8 @@ func (t *turn) buildRecords() error {
 		}
 		t.records = t.records[:len(t.records)+1]
 		c.next = &t.records[len(t.records)-1]
-		if _, err := s.build(c.next, &op, &c.Record, recordOptions{history: history, receipts: s.inheritReceipts(&c.Record)}); err != nil {
+		how := recordOptions{history: history, receipts: s.inheritReceipts(&c.Record), version: c.version}
+		if _, err := s.build(c.next, &op, &c.Record, how); err != nil {
 			t.records = nil
 			return fmt.Errorf("%q: %w", c.Key, err)
 		}

@@ -213,6 +213,7 @@ func (t *turn) commitKey(key *cell) error {
 	}
 	var record kv.Record
 	how := recordOptions{history: keepHistory, receipts: receipts, unchanged: key.write == nil || t.jobs[0].kind == checkpointing}
+	how.version = key.version
 	if _, err := s.build(&record, &op, &key.Record, how); err != nil {
 		return err
 	}

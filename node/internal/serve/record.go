@@ -10,11 +10,12 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// recordOptions says what a new record keeps for the recognition of retries.
+// recordOptions says which version a new record gets, and what it keeps for the recognition of retries.
 type recordOptions struct {
 	history  historyRule
 	receipts kv.Receipts
 	window   *historyWindow // may be nil
+	version kv.Version // from view.NextVersion, or zero for a new one
 	// unchanged is true if the record has the contents of the one that it replaces; see forced.Rewritten.
 	unchanged bool
 }
@@ -93,7 +94,12 @@ func (s *Server) build(next *kv.Record, op *kv.Op, latest *kv.Record, how record
 		return outcome, err
 	}
 	began := s.Turn(next.Place)
-	if next.Version, err = s.nextVersion(latest.Version, op.Deadline); err != nil {
+	if next.Version = how.version; next.Version.IsZero() {
+		next.Version, err = s.nextVersion(latest.Version, op.Deadline)
+	} else if s.overdue(op.Deadline) {
+		err = kv.ErrOverdue
+	}
+	if err != nil {
 		return outcome, err
 	}
 	if how.unchanged && s.Config.PeerToPeer && !s.Cached(latest) && !mutant.RewriteOutranks.On() {

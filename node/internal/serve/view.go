@@ -48,6 +48,16 @@ func (v view) Get(key []byte) (r kv.Result, err error) {
 	return r, nil
 }
 
+// NextVersion implements contract.OwnerTag.
+func (v view) NextVersion(key []byte) (version kv.Version, err error) {
+	c, err := v.open(key)
+	if err != nil {
+		return version, err
+	}
+	c.version, err = v.server.replica.Clock.Next(c.Version) // the clock never returns a version twice
+	return c.version, err
+}
+
 // Yield lets the turns of other queues continue. The Runner calls it before it waits for anything but the Tag.
 func (v view) Yield() { v.yield() }
 
