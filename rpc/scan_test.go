@@ -418,6 +418,27 @@ func TestCountKeysOnOlderServers(t *testing.T) {
 	})
 }
 
+// A server of an earlier release ignores the question about replicas, and counts the keys.
+func TestCountReplicasOnOlderServers(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		proc := new(stub)
+		s := serveSecure(t, proc)
+		proc.alone(s.addr)
+		older := func(ctx context.Context, method string, q, a any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+			if m, ok := a.(*chordv1.CountKeysResponse); ok {
+				m.Arcs, m.Keys, m.Expiring = q.(*chordv1.CountKeysRequest).Arcs, make([]int64, 32), make([]int64, 32)
+				return nil
+			}
+			return invoke(ctx, method, q, a, conn, opts...)
+		}
+		c := newClient(t, s.addr, passOf(t, ringKeys, everything), grpc.WithChainUnaryInterceptor(older))
+		_, err := c.Internal(contract.InModule{}).CountReplicas(within(t, time.Second), []ring.Arc{ring.FullArc()}, census.ReplicaQuery{Want: 2})
+		if !errors.Is(err, census.ErrUncounted) {
+			t.Errorf("got %v, want %v", err, census.ErrUncounted)
+		}
+	})
+}
+
 // An encrypted server of an earlier release denies and logs CountKeys, as a current server does if a client asks.
 func TestDeniedCountIsRarelyRepeated(t *testing.T) {
 	bubble(t, func(t *testing.T) {

@@ -14,8 +14,8 @@ type Client interface {
 	// to each server that owns a part of the ranges, and retries until ctx ends. The result reflects all writes that were
 	// acknowledged before the call. If a server has no counts, the error is census.ErrUncounted.
 	CountKeys(ctx context.Context, arcs []ring.Arc, databases census.Set) (census.Sizes, error)
-	// CountReplicas is like CountKeys, but asks the owners a query, whose Patience is for all of them together. The
-	// error is census.ErrUncounted if an owner cannot tell, for example because it runs an earlier release.
+	// CountReplicas is like CountKeys, but asks the owners a query. The error is census.ErrUncounted if an owner
+	// cannot tell, for example because it runs an earlier release.
 	CountReplicas(ctx context.Context, arcs []ring.Arc, q census.ReplicaQuery) (census.ReplicaCount, error)
 	// DialSnapshot returns a server's part in a snapshot. It does not wait for the connection.
 	DialSnapshot(addr string) (cut.Remote, error)

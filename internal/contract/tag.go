@@ -17,6 +17,9 @@ type OwnerTag interface {
 	Writer(program int) uint64
 	// Events returns the list for the keyspace events of the programs, or nil if nobody wants them.
 	Events() *feed.Events
+	// NextVersion returns a version for a key that is newer than any before. The batch must write the key, and that write
+	// gets the version from the last call. A reply can thus contain the version of its own write.
+	NextVersion(key []byte) (kv.Version, error)
 	// Yield lets the owner's other tags continue. The Runner calls it before it waits for anything but the tag.
 	Yield()
 	// ReadAhead announces n keys that the Runner will probably get. A key may be nil.

@@ -10,16 +10,17 @@ import (
 
 // Reply appends replies to a buffer, in RESP2 or RESP3.
 type Reply struct {
-	Out   []byte
-	RESP3 bool
+	Out []byte
 
 	// Memory is charged for a large buffer. If it is nil, only MaxReply applies.
 	Memory *quota.Scope
 
-	reserved   int   // bytes that Memory has been charged
-	err        error // see Err
+	RESP3 bool
+
 	incomplete bool  // Bulk has dropped a string
 	unlimited  bool  // MaxReply does not apply, because the data is in memory anyway
+	reserved   int   // bytes that Memory has been charged
+	err        error // see Err
 }
 
 // MaxReply is the size at which a [Reply] stops accepting bulk strings. A short command can name a large value any

@@ -12,12 +12,12 @@ import (
 
 // request is what a command asks of one key, or an answer that needs no ring.
 type request struct {
-	op node.Op // with Kind 0 and without edit: nothing
-	edit *item.Edit // instead of op, which still has its key and value: what is written depends on what is there
-	increments bool // the edit is a count whose reply an increment can provide
-	quiet bool // no client waits for the outcome
-	tally  *tally
-	metric *door.Command // nil: it is a part of another one
+	op         node.Op    // with Kind 0 and without edit: nothing
+	edit       *item.Edit // instead of op, which still has its key and value: what is written depends on what is there
+	increments bool       // the edit is a count whose reply an increment can provide
+	quiet      bool       // no client waits for the outcome
+	tally      *tally
+	metric     *door.Command // nil: it is a part of another one
 
 	result node.Result
 	err    error

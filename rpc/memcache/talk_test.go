@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/testutil/doortest"
 	"github.com/chordkv/chord/rpc/door"
 	"github.com/chordkv/chord/rpc/memcache"
 )
@@ -28,7 +27,7 @@ type client struct {
 // connect returns clients of one door to a ring of one process.
 func connect(t testing.TB, n int) []*client {
 	t.Helper()
-	ring := doortest.New(t)
+	ring := newOwner(t)
 	d := memcache.New(memcache.Config{Keys: door.NewLocalKeys(ring, ring.Local()), MaxValue: maxValue, AllowFlush: true, Status: ring.Core.Status})
 	clients := make([]*client, n)
 	for i := range clients {

@@ -273,7 +273,7 @@ func (s *session) finishPop(r *door.Run) (taken int, ok bool) {
 	c := d.pop
 	c.busy = time.Since(c.began)
 	if result.Modified {
-		c.acks.Add(d.answers[0].Result.Acks)
+		c.acks.Add(s.door.programAcks(&d.answers[0].Result, p.firstGroup.keys[0]))
 	}
 	s.replyToBlocked(c, result.Replies[0], nil)
 	p.reset()

@@ -102,7 +102,10 @@ func (s *session) replyToBlocked(c *blockedCommand, reply []byte, err error) {
 		s.NullArray()
 	}
 	if c.cmd.countsAsWrite() {
-		s.noteAcks(int(c.acks))
+		var name [128]byte           // saves an allocation for most keys
+		for _, key := range c.Keys { // a destination has the hash tag of its source
+			s.noteWrite(int(c.acks), append(append(name[:0], c.prefix...), key...))
+		}
 	}
 	s.finish(c.cmd, c.args, c.busy, door.FailureOf(err), s.Out)
 	s.endReply(0)

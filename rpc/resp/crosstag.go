@@ -42,7 +42,8 @@ func copyAcrossTags(ctx context.Context, s *session, args [][]byte) {
 		}
 		r, err := s.door.keys.Do(ctx, put)
 		if err == nil {
-			s.noteAcks(pages.With(r.Acks))
+			r.Acks = pages.With(r.Acks)
+			s.noteResult(&r, key)
 		}
 		return err
 	})
@@ -165,7 +166,7 @@ func (s *session) updateHere(ctx context.Context, key []byte, change redis.Chang
 	})
 	if err == nil {
 		d.commit(ctx, v)
-		s.noteAcks(pages.With(r.Acks))
+		s.noteWrite(pages.With(r.Acks), key)
 		s.Append(w.Out)
 	} else if !errors.Is(err, node.ErrUnknown) {
 		d.discard(ctx, v)

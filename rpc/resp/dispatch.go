@@ -275,7 +275,10 @@ func (x *dispatch) accept(g *group, r node.Result, err error) bool {
 	g.unanswered = false
 	if g.err = err; err == nil {
 		g.result, g.err = decodeResult(r.Value, len(g.program.Steps))
-		g.acks = int(r.Acks)
+		g.acks = r.Acks
+		if !g.local {
+			g.acks = x.s.door.programAcks(&r, g.keys[0])
+		}
 		x.replyBytes.Add(int64(len(r.Value)))
 	}
 	g.explainOldOwner()

@@ -100,7 +100,7 @@ func (p *pipeline) countGroups(s *session, groups []*group) (size int) {
 			continue
 		}
 		if g.result.Modified {
-			s.noteAcks(g.acks)
+			s.noteWrite(g.acks, g.keys[0])
 		}
 		p.hits, p.misses = p.hits+int64(g.result.Hits), p.misses+int64(g.result.Misses)
 		size += totalLen(g.result.Replies)
@@ -215,7 +215,7 @@ func (p *pipeline) answer(ctx context.Context, s *session, st *step, key []byte,
 			p.misses++
 		}
 	case a.Err == nil:
-		s.noteAcks(a.Result.Acks)
+		s.noteResult(&a.Result, key)
 		st.answer(w, &a.Result, false)
 	case door.FailureOf(a.Err) == door.Refused && st.answer != nil:
 		st.answer(w, &a.Result, true)

@@ -99,7 +99,8 @@ func (s *session) rename(ctx context.Context, args [][]byte, ifNone bool) error 
 		} else {
 			err = r.run(forward, s, args)
 		}
-		s.noteAcks(int(r.acks))
+		s.noteWrite(int(r.acks), from)
+		s.noteWrite(int(r.acks), to)
 		if err == nil || errors.Is(err, node.ErrUnknown) {
 			return err
 		}
@@ -107,7 +108,7 @@ func (s *session) rename(ctx context.Context, args [][]byte, ifNone bool) error 
 		if failed != nil {
 			return errHalfRenamed
 		}
-		s.noteAcks(acks)
+		s.noteWrite(acks, to)
 		lost = lost || !r.written.IsZero() && !r.restorable()
 		mayRetry := attempt < maxRenameAttempts && (lastStart.IsZero() || time.Now().Before(lastStart))
 		switch busy := errors.Is(err, errBusySource) || errors.Is(err, errBusyDestination); {

@@ -335,7 +335,7 @@ func flush(ctx context.Context, s *session, args [][]byte) {
 		}
 		found.Store(true)
 		return true
-	}, s.noteAcks)
+	}, func(acks int) { s.noteWrite(acks, nil) })
 	switch is := door.FailureOf(err); {
 	case err == nil:
 		s.OK()

@@ -30,6 +30,7 @@ type session struct {
 	db         int                              // from 0 to 31 on every port; see shownDB
 	waits      func(ctx context.Context) []byte // the rest of the last command: see door.Run.Wait
 
+	written    *writtenSlots       // for WAIT; nil before the first write
 	acks       contract.FewestAcks // for WAIT
 	failures   writeFailures       // for WAIT
 	level      node.Level          // of reads

@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/chordkv/chord/internal/testutil/doortest"
 	"github.com/chordkv/chord/node"
@@ -129,4 +131,59 @@ func testWaitCountsPages(t *testing.T, lines ...string) {
 			}
 		})
 	}
+}
+
+// A reply from a receipt does not count the pages of the first attempt, which SHA-256 placement puts in other key ranges.
+func TestWaitAfterRetriedProgram(t *testing.T) {
+	for _, c := range []struct {
+		ring      Ring
+		key, want string
+	}{{nil, "k", ":2"}, {alone{}, "k", ":0"}, {nil, "no}tag", ":0"}} {
+		inBubble(t, func(t *testing.T) {
+			p, lost := doortest.New(t), false
+			lossy := func(ctx context.Context, op node.Op) (node.Result, error) {
+				result, err := unevenAcks{p}.Do(ctx, op)
+				if op.Kind == node.OpProgram && !lost {
+					lost = true
+					return node.Result{}, node.ErrUnknown
+				}
+				return result, err
+			}
+			d := newDoor(t, p, Config{Keys: localKeys(hookedRing{p, lossy}), Ring: c.ring})
+			d.talk(t).expectPipeline("sadd "+c.key+" m; wait 2 0", ":1 "+c.want)
+			d.talk(t).expectPipeline("sadd "+c.key+" n; wait 2 0", ":1 :2")
+		})
+	}
+}
+
+func TestWaitBlocksOnlyForReply(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c, began := start(t).talk(t), time.Now()
+		c.expectPipeline("set k v; wait 0 0; multi; wait 1 0; exec; client reply skip; wait 1 0; ping", "+OK :0 +OK +QUEUED *1 :0 +PONG")
+		c.expectPipeline("wait 1 250; ping", ":0 +PONG")
+		if took := time.Since(began); took != 250*time.Millisecond {
+			t.Errorf("took %v, want only the timeout of the last WAIT", took)
+		}
+	})
+}
+
+// The writes before a blocked WAIT have ended, and leave their room to others.
+func TestBlockedWaitHoldsNoRoom(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		server, admission := admittingServer(t, start(t))
+		var clients sync.WaitGroup
+		for i := range 10 { // together, they exceed the initial limit
+			writes := strings.Repeat(fmt.Sprintf("set %d v\r\n", i), 500)
+			clients.Go(func() {
+				if got := pipeThrough(server, writes+"wait 1 100\r\n"); !strings.HasSuffix(got, "+OK\r\n:0\r\n+OK\r\n") {
+					t.Errorf("got %q at the end", got[max(len(got)-50, 0):])
+				}
+			})
+		}
+		time.Sleep(50 * time.Millisecond)
+		if stats := admission.Stats(); stats.Waiting != 0 {
+			t.Errorf("got %+v, want no request that waits for room", stats)
+		}
+		clients.Wait()
+	})
 }

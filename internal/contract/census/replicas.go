@@ -6,7 +6,7 @@ import "time"
 type ReplicaQuery struct {
 	// Want is the number of replicas, without the owner, at which an owner stops waiting for the writes in flight.
 	Want int
-	// Patience limits that wait.
+	// Patience limits that wait. A client sets it for each owner, from the time that is left.
 	Patience time.Duration
 	// Age is the time since the caller's oldest write began. An owner does not vouch for a write that a failover may have
 	// lost since then.

@@ -21,7 +21,7 @@ type cell struct {
 	refused bool         // a single-key write has been refused because of the record
 	chain   *commit      // the single-key writes of the turn, or nil
 	write   *kv.Op       // the change by a program or a transaction, or nil
-	version kv.Version // for write, if the Runner has asked for it in advance
+	version kv.Version   // for write, if the Runner has asked for it in advance
 	next    *kv.Record   // the record that results from write
 	table   receiptTable // the decoded receipts, or nil until they are needed
 }

@@ -15,7 +15,7 @@ type recordOptions struct {
 	history  historyRule
 	receipts kv.Receipts
 	window   *historyWindow // may be nil
-	version kv.Version // from view.NextVersion, or zero for a new one
+	version  kv.Version     // from view.NextVersion, or zero for a new one
 	// unchanged is true if the record has the contents of the one that it replaces; see forced.Rewritten.
 	unchanged bool
 }

@@ -23,7 +23,9 @@ import (
 
 // CountKeys implements contract.Client.
 func (c internals) CountKeys(ctx context.Context, arcs []ring.Arc, databases census.Set) (total census.Sizes, err error) {
-	request := func() *chordv1.CountKeysRequest { return &chordv1.CountKeysRequest{Databases: uint32(databases)} }
+	request := func(time.Duration) *chordv1.CountKeysRequest {
+		return &chordv1.CountKeysRequest{Databases: uint32(databases)}
+	}
 	err = c.countAtOwners(ctx, arcs, request, func(addr string, m *chordv1.CountKeysResponse) error {
 		if len(m.GetKeys()) != len(total) || len(m.GetExpiring()) != len(total) {
 			return wire.Malformed(addr, wire.BadField("keys", `this list and the list "expiring" must have %d entries`, len(total)))
@@ -40,12 +42,11 @@ func (c internals) CountKeys(ctx context.Context, arcs []ring.Arc, databases cen
 // CountReplicas implements contract.Client.
 func (c internals) CountReplicas(ctx context.Context, arcs []ring.Arc, q census.ReplicaQuery) (census.ReplicaCount, error) {
 	lowest, began := census.ReplicaCount{Replicas: math.MaxInt32, Complete: true}, time.Now()
-	request := func() *chordv1.CountKeysRequest {
-		spent := time.Since(began)
+	request := func(left time.Duration) *chordv1.CountKeysRequest {
 		return &chordv1.CountKeysRequest{Replicas: &chordv1.ReplicaQuery{
 			Want:       uint32(min(q.Want, lowest.Replicas)),
-			PatienceMs: uint32(max(q.Patience-spent, 0).Milliseconds()),
-			AgeMs:      (q.Age + spent).Milliseconds(),
+			PatienceMs: uint32(max(left-left/4, 0).Milliseconds()), // a lower count must still arrive in time
+			AgeMs:      (q.Age + time.Since(began)).Milliseconds(),
 		}}
 	}
 	err := c.countAtOwners(ctx, arcs, request, func(_ string, m *chordv1.CountKeysResponse) error {
@@ -63,11 +64,14 @@ func (c internals) CountReplicas(ctx context.Context, arcs []ring.Arc, q census.
 	return lowest, nil
 }
 
+// newCount returns a request without key ranges, given the timeout of its RPC.
+type newCount func(left time.Duration) *chordv1.CountKeysRequest
+
 // addCount adds the response of the server at addr to a result. If it fails, it has added nothing.
 type addCount func(addr string, m *chordv1.CountKeysResponse) error
 
-// countAtOwners sends requests until the responses cover the key ranges. newRequest need not set the key ranges.
-func (c *Client) countAtOwners(ctx context.Context, arcs []ring.Arc, newRequest func() *chordv1.CountKeysRequest, add addCount) error {
+// countAtOwners sends requests until the responses cover the key ranges.
+func (c *Client) countAtOwners(ctx context.Context, arcs []ring.Arc, newRequest newCount, add addCount) error {
 	// Bound: each iteration either removes a part of the key ranges or pauses, and ctx limits the pauses.
 	for retries := 0; len(arcs) > 0; {
 		if _, err := c.Hello(ctx); err == nil && c.listsOffline(ctx, arcs[0]) { // the counts lack the offline writes
@@ -95,7 +99,7 @@ func (c *Client) countAtOwners(ctx context.Context, arcs []ring.Arc, newRequest 
 const maxCountRedirects = 3
 
 // countAtOwner sends a request to the owner of the start of the first key range.
-func (c *Client) countAtOwner(ctx context.Context, arcs []ring.Arc, newRequest func() *chordv1.CountKeysRequest, add addCount) (counted []ring.Arc, err error) {
+func (c *Client) countAtOwner(ctx context.Context, arcs []ring.Arc, newRequest newCount, add addCount) (counted []ring.Arc, err error) {
 	trace, err := c.Lookup(ctx, arcs[0].After.Next(), nil)
 	if err != nil {
 		return nil, err
@@ -106,7 +110,8 @@ func (c *Client) countAtOwner(ctx context.Context, arcs []ring.Arc, newRequest f
 			return nil, access.ErrDenied
 		}
 		err = c.withServer(ctx, addr, func(ctx context.Context, s *server) (err error) {
-			request := newRequest()
+			deadline, _ := ctx.Deadline() // withServer has set one
+			request := newRequest(time.Until(deadline))
 			request.Arcs = wire.ArcsToProto(arcs)
 			counted, err = askCount(ctx, s, request, add)
 			return err
