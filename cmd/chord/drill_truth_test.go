@@ -31,7 +31,7 @@ type drillKey struct {
 	destroyed  bool // an incident has taken its last copy
 	reported   bool // chord doctor has reported a loss since then
 	rolledBack bool // a disk has forgotten it
-	exempt     bool // no server could notice that rollback; see docs/known-issues.md
+	exempt     bool // no server could notice that rollback; see docs/limits.md
 }
 
 func drillKeyName(i int) []byte { return fmt.Append(nil, "key", i) }

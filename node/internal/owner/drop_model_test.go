@@ -25,7 +25,7 @@ const (
 	dropIsRefilled    dropRule = "a returning replica's records are replaced"
 	dropIsNotMerged   dropRule = "a candidate ignores the records of older ballots"
 	dropPurgesElected dropRule = "a purge needs an election after the delete"
-	// This is the assumption of docs/known-issues.md under which rollbacks and forced elections are safe.
+	// This is the assumption of docs/limits.md under which rollbacks and forced elections are safe.
 	dropHasWitness dropRule = "after a rollback or in a forced election, a server responds that has not missed the purge"
 )
 
