@@ -24,6 +24,8 @@ type OwnerTag interface {
 	Yield()
 	// ReadAhead announces n keys that the Runner will probably get. A key may be nil.
 	ReadAhead(n int, keyAt func(i int) []byte)
+	// Forget reports that the Runner no longer holds, or charges for, the value that Get has returned for a key.
+	Forget(key []byte)
 	// SomePages is like Pages, but executes no further operation once it has read more than maxBytes from the local
 	// store. It answers at least one.
 	SomePages(ops []kv.Op, maxBytes int) []kv.Answer

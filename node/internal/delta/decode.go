@@ -56,6 +56,14 @@ func Decode(r *kv.Record, maxBytes int, find func(key []byte, v kv.Version) []by
 	return value, nil
 }
 
+// Size returns the length of the value that a record's delta claims to stand for, or 0 if the delta has no header.
+func Size(r *kv.Record) int64 {
+	if len(r.Value) < headerBytes {
+		return 0
+	}
+	return int64(binary.BigEndian.Uint32(r.Value))
+}
+
 // reader parses a delta. After an error, it is empty and returns zero values.
 type reader struct {
 	rest      []byte

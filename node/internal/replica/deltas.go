@@ -2,7 +2,9 @@ package replica
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/chordkv/chord/node/internal/delta"
@@ -10,14 +12,40 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
+// ValueBudget returns the size of a budget for the stored values that writes in flight hold. It has room for four of the
+// largest values, whose limit follows from the server's memory.
+func (r *Replica) ValueBudget() int {
+	return max(4*cmp.Or(r.AffordableValue, r.Config.MaxValueBytes), 8<<20)
+}
+
+// MaxBacklog limits the bytes of edited values that an owner keeps for one replica, and that a replica restores from
+// deltas at a time.
+func (r *Replica) MaxBacklog() int { return 2 * r.ValueBudget() }
+
+// minCountedValue is the size from which a restored value counts against MaxBacklog.
+const minCountedValue = 8 << 10
+
+var errTooManyDeltas = fmt.Errorf("%w: the replica has no memory for another delta", kv.ErrInvalid)
+
 // expandDeltas restores the values of the records of the last part that have arrived as deltas. The earlier parts of
 // the message may hold their bases. Nothing of the part may be stored after an error.
-func (r *Replica) expandDeltas(parts []kv.Part) error {
+//
+// The transport bounds only the bytes that it carries. expandDeltas therefore adds the sizes of the values to
+// expandedBytes and to *charged, and rejects a delta that does not fit. The owner then sends the whole record.
+func (r *Replica) expandDeltas(parts []kv.Part, charged *int64) error {
 	records := parts[len(parts)-1].Records
 	for i := range records {
 		rec := &records[i]
 		if !rec.Delta {
 			continue
+		}
+		if size := delta.Size(rec); size >= minCountedValue {
+			total := r.expandedBytes.Add(size)
+			if total > max(int64(r.MaxBacklog()), size) {
+				r.expandedBytes.Add(-size)
+				return errTooManyDeltas
+			}
+			*charged += size
 		}
 		value, err := delta.Decode(rec, kv.MaxTxnBytes(r.Config.MaxValueBytes), func(key []byte, v kv.Version) []byte { return r.baseValue(parts, key, v) })
 		if err != nil {

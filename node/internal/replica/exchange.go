@@ -16,6 +16,7 @@ import (
 // sync.
 func (r *Replica) Exchange(ctx context.Context, to kv.Member, parts []kv.Part) []kv.PartAnswer {
 	answers := make([]kv.PartAnswer, len(parts))
+	var expanded int64
 	for i := range parts {
 		if part := &parts[i]; len(part.Wants) > 0 {
 			answers[i].Found, answers[i].Err = r.Fetch(ctx, to, part.By, part.Wants)
@@ -23,10 +24,13 @@ func (r *Replica) Exchange(ctx context.Context, to kv.Member, parts []kv.Part) [
 			answers[i].Err = r.checkIncoming(to, part.Records)
 		}
 		if answers[i].Err == nil {
-			answers[i].Err = r.expandDeltas(parts[:i+1])
+			answers[i].Err = r.expandDeltas(parts[:i+1], &expanded)
 		}
 	}
 	r.applyParts(parts, answers)
+	if expanded > 0 {
+		r.expandedBytes.Add(-expanded)
+	}
 	for i := range parts {
 		if answers[i].Err == nil {
 			if mutant.TombstoneEarly.On() {

@@ -143,7 +143,7 @@ func (t *turn) checkStaged(journalBytes int) error {
 // accepts the journal of such a turn however full it is, because the journal is deleted once the keys are written.
 func (t *turn) addsNothing() bool {
 	return len(t.records) > 0 && !slices.ContainsFunc(t.cells, func(c *cell) bool {
-		return c.next != nil && (!c.Exists() || len(c.next.Value) > len(c.Value))
+		return c.next != nil && (!c.Exists() || len(c.next.Value) > c.valueBytes())
 	})
 }
 

@@ -18,6 +18,9 @@ type cell struct {
 	committed bool // the record is known to be committed and, if it has expired, a quorum knows that too
 	expired   bool // the value had expired when the turn read it
 
+	spare        bool // the value is charged to the budget for spare values; see values.go
+	droppedBytes int  // the length of the value, if the turn has dropped it to save memory
+
 	refused bool         // a single-key write has been refused because of the record
 	chain   *commit      // the single-key writes of the turn, or nil
 	write   *kv.Op       // the change by a program or a transaction, or nil
@@ -37,6 +40,19 @@ func (c *cell) visible() kv.Record {
 
 // found reports whether the key had a value when the turn read it.
 func (c *cell) found() bool { return c.Exists() && !c.expired }
+
+// latest returns the record that the next single-key write replaces.
+func (c *cell) latest() *kv.Record {
+	if c.chain != nil {
+		return &c.chain.records[len(c.chain.records)-1]
+	}
+	return &c.Record
+}
+
+// valueBytes returns the length of the value, even if it has been dropped.
+func (c *cell) valueBytes() int { return len(c.Value) + c.droppedBytes }
+
+func (c *cell) dropValue() { c.Value, c.droppedBytes = nil, len(c.Value) }
 
 // maxScanned is the number of cells up to which a linear search is cheaper than an index.
 const maxScanned = 64
@@ -83,19 +99,6 @@ func (t *turn) changed(key []byte) bool {
 	return c != nil && c.next != nil
 }
 
-// use returns the cell of a key, and reads the key if the turn has not used it before. It keeps key.
-func (t *turn) use(place ring.ID, key []byte) (*cell, error) {
-	if c := t.find(key); c != nil {
-		return c, nil
-	}
-	c := t.newCell()
-	if err := t.load(c, place, key); err != nil {
-		return nil, err
-	}
-	t.keep(c)
-	return c, nil
-}
-
 // newCell returns an empty cell, which the caller fills and then passes to keep.
 func (t *turn) newCell() *cell {
 	if len(t.cells) > 0 {
@@ -139,7 +142,7 @@ func (t *turn) load(c *cell, place ring.ID, key []byte) error {
 // loadStored fills a cell from the local store.
 func (t *turn) loadStored(c *cell, place ring.ID, key []byte) (err error) {
 	r := t.server.replica
-	if c.Record, err = r.ReadBy(t.keyRange.Ballot, place, key); err != nil {
+	if c.Record, err = t.readStored(place, key); err != nil {
 		t.keyRange.Node.Refused(t.keyRange, err)
 		return err
 	}

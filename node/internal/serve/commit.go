@@ -235,6 +235,9 @@ func (c *commit) resign() {
 // that could use or copy them, except background repair.
 func (c *commit) rollBack() bool {
 	r, by := c.turn.server.replica, c.turn.keyRange.Ballot
+	if slices.ContainsFunc(c.cells, func(before *cell) bool { return before.droppedBytes > 0 }) {
+		return false // the previous value is gone; see turn.spareValue
+	}
 	compares, alone := c.storedAlone()
 	if !alone {
 		return false

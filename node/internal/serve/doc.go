@@ -94,6 +94,7 @@
 //	loop.go            the rounds in which queues get their turns
 //	turn.go            the steps of a turn
 //	cells.go           the keys as a turn sees them
+//	values.go          limiting the memory for the values that writes replace
 //	divided.go         hash tags that a damaged key range divides
 //	record.go          building the next record of a key
 //	batch.go           sending the records of a round to the replicas

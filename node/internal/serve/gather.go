@@ -82,7 +82,11 @@ func (s *Server) finishGathered(reads []quorumRead, need int) {
 func (s *Server) gatherOne(q *quorumRead, keyRange *owner.Range, level kv.Level, place ring.ID, key []byte) (kv.Result, error) {
 	get := &job{Op: &kv.Op{Kind: kv.OpGet, Key: key, Level: level, Bare: true}, server: s, place: place, keyRange: keyRange}
 	need := s.readNeed(get)
-	q.begin(get)
+	charged, err := s.beginCharged(q, get)
+	if err != nil {
+		return kv.Result{}, err
+	}
+	defer s.releaseValues(&s.values.gathered, charged)
 	if err := s.Await(s.Context, func(wake func()) { s.askFirst([]*quorumRead{q}, need, wake) }); err != nil {
 		return kv.Result{}, kv.ErrNotReady
 	}

@@ -64,7 +64,7 @@ func (c *cell) growth() int {
 	if !c.Exists() {
 		return c.next.Size()
 	}
-	return len(c.next.Value) - len(c.Value)
+	return len(c.next.Value) - c.valueBytes()
 }
 
 // mayBeUnlisted reports whether the stored record of a key can look deleted at a time when its next record exists.

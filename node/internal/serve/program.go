@@ -199,6 +199,9 @@ func (t *turn) commitPrograms() error {
 // commitKey creates the commit of a turn that has used only one key.
 func (t *turn) commitKey(key *cell) error {
 	s := t.server
+	if err := t.restoreValue(key); err != nil {
+		return err
+	}
 	op := key.rewrite()
 	op.Deadline = t.deadline()
 	if err := s.space(t.keyRange, kv.LevelQuorum).check(&op, &key.Record); err != nil {
@@ -345,6 +348,7 @@ func (t *turn) end() {
 	t.ended = true
 	if t.batch.Done != nil {
 		t.batch.Done(t.outcome)
+		t.batch.Done = nil // it refers to the Runner's values, and a slow replica keeps the turn in memory
 	}
 	switch {
 	case t.outcome == nil:

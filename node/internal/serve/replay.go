@@ -30,11 +30,15 @@ func (t *turn) replayAll() {
 	}
 	space := t.server.space(t.keyRange, kv.LevelQuorum)
 	for i, j := range t.jobs {
-		if t.replacedBytes >= maxBatchBytes {
+		err := errNoRoom
+		if t.neededBytes < maxBatchBytes {
+			err = t.replayOne(j, space)
+		}
+		if err == errNoRoom {
 			t.queue.putBack(t.jobs[i:])
 			return
 		}
-		if err := t.replayOne(j, space); err != nil {
+		if err != nil {
 			t.out.fail(j, withoutEffect(err))
 		}
 	}
@@ -45,11 +49,10 @@ func (t *turn) replayOne(j *job, space *space) error {
 	if err != nil {
 		return err
 	}
-	c, err := t.use(j.place, j.Key)
+	c, err := t.useLatest(j)
 	if err != nil {
 		return err
 	}
-	t.replacedBytes += len(c.Value)
 	// The peer discards its copy if it sees the same version here, so a quorum must have that version
 	// (mutant.InspectUncommitted). The ballot needs no confirmation: a committed record stays, or is set aside in turn.
 	if !mutant.InspectUncommitted.On() {

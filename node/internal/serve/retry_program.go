@@ -129,6 +129,7 @@ func (t *turn) findReceipt(j *job) (r receipt, found bool, err error) {
 	if err != nil {
 		return r, false, err
 	}
+	t.spareValue(own) // the Runner may never get the key
 	for _, c := range []*cell{own, t.journal} {
 		if c == nil {
 			continue

@@ -61,6 +61,7 @@ func (s *Server) recall(jobs []*job) []error {
 	for i, j := range jobs {
 		j.past, j.pooled = new(quorumRead), nil
 		j.past.begin(j)
+		j.past.newest.Value = nil // a recall compares only versions, and no budget covers the value
 		asking[i] = j.past
 	}
 	err := s.Await(s.Context, func(wake func()) { s.askFirst(asking, need, wake) })
@@ -73,6 +74,7 @@ func (s *Server) recall(jobs []*job) []error {
 	errs := make([]error, len(jobs))
 	for i, j := range jobs {
 		errs[i] = j.finishRecall(need)
+		j.past.newest.Value = nil // a replica may have sent a newer record
 	}
 	return errs
 }

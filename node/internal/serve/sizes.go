@@ -16,6 +16,7 @@ type formatLimits struct {
 // EnforceLimits makes the server apply dataformat.Limits.CheckWrite to the records that it creates.
 func (s *Server) EnforceLimits(ring dataformat.SizeSwitch) {
 	s.formatLimits = formatLimits{ring.Limits(), ring}
+	s.replica.AffordableValue = s.formatLimits.Affordable
 }
 
 // checkRecordSize returns an error if next, which replaces latest, is too large.

@@ -33,9 +33,7 @@ type turn struct {
 
 	cells []*cell // the keys that the turn has used, in the order of first use
 	cellIndex
-	// replacedBytes counts the large values that single-key writes have read. Even a delete holds its key's value until
-	// the commit, so the sizes of the jobs do not bound a turn's memory.
-	replacedBytes int
+	turnValues
 
 	// What the turn waits for after it has run, and how much of that has not ended yet.
 	commits  []*commit
@@ -107,6 +105,7 @@ func (t *turn) run() {
 	t.jobs = t.bind(jobs)
 	reads = t.bind(reads)
 	t.previous, q.unwritten = q.unwritten, nil
+	t.inherited = t.previous
 	if q.tagged {
 		if err := t.openJournal(); err != nil {
 			err = withoutEffect(err)
@@ -243,6 +242,7 @@ func (t *turn) partDone(out *outbox) {
 	if left > 0 {
 		return
 	}
+	t.releaseValues()
 	if t.queue.unwritten != t {
 		t.leave()
 	}

@@ -38,6 +38,9 @@ func (v view) Get(key []byte) (r kv.Result, err error) {
 			return r, err
 		}
 	}
+	if err := v.restoreValue(c); err != nil {
+		return r, err
+	}
 	record := c.visible()
 	var now time.Time
 	if record.Expires != 0 {
@@ -96,6 +99,9 @@ func (t *turn) openAt(place ring.ID, key []byte) (*cell, error) {
 	c := t.newCell()
 	if err := t.load(c, place, key); err != nil {
 		return nil, err
+	}
+	if !c.committed && len(c.Value) >= largeValue {
+		c.Value = nil // no budget covers it while commitCell waits, which then reads it again
 	}
 	if err := t.commitCell(c, kv.LevelQuorum); err != nil {
 		return nil, err

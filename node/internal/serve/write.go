@@ -43,7 +43,7 @@ func (t *turn) writeAll() {
 		seen = make(map[kv.RequestID]bool, len(t.jobs))
 	}
 	for i, j := range t.jobs {
-		if t.replacedBytes >= maxBatchBytes {
+		if t.neededBytes >= maxBatchBytes {
 			later = append(later, t.jobs[i:]...)
 			break
 		}
@@ -62,6 +62,10 @@ func (t *turn) writeAll() {
 		}
 		if err == nil {
 			err = t.writeOne(j, space)
+		}
+		if err == errNoRoom {
+			later = append(later, t.jobs[i:]...)
+			break
 		}
 		switch {
 		case err == nil:
@@ -88,21 +92,17 @@ var errLater = errors.New("the job waits for the next turn")
 // writeOne evaluates a write, and adds its record to the commit of its key. If the write's condition does not hold, the
 // record that shows this is committed.
 func (t *turn) writeOne(j *job, space *space) error {
-	c, err := t.use(j.place, j.Key)
+	c, err := t.useLatest(j)
 	if err != nil {
 		return err
 	}
-	latest := &c.Record
+	latest := c.latest()
 	if c.chain != nil {
 		// The records of a commit succeed or fail together, so a full store must treat them alike.
 		differs := c.chain.reserve != usesReserve(j.Op) && space != nil
 		if c.chain.duplicate || differs {
 			return errLater
 		}
-		latest = &c.chain.records[len(c.chain.records)-1]
-	}
-	if len(latest.Value) > maxSpanBytes {
-		t.replacedBytes += len(latest.Value)
 	}
 	if latest.Form != kv.Plain && j.needsCheckpoint(latest) {
 		t.checkpoint(j.Key, j)

@@ -1,0 +1,291 @@
+package node_test
+
+import (
+	"bytes"
+	"fmt"
+	"runtime"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+	"weak"
+
+	"github.com/chordkv/chord/internal/contract"
+	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/node/store"
+	"github.com/chordkv/chord/ring"
+)
+
+const (
+	bigValueBytes = 512 << 10
+	budgetValues  = 16 // big values that fit in a budget of a server with the default limit on values
+)
+
+// copyingStore returns a copy of each big value, as a store on disk does, and can tell how many of them are in memory.
+type copyingStore struct {
+	contract.Store
+	latency     atomic.Int64 // of Apply
+	readLatency atomic.Int64 // of GetAt, after it has made its copy
+	pending     atomic.Int64 // records in calls of Apply
+
+	mu     sync.Mutex
+	copies []weak.Pointer[byte]
+}
+
+func (s *copyingStore) GetAt(place ring.ID, key []byte) (node.Record, bool, error) {
+	r, found, err := s.Store.GetAt(place, key)
+	if len(r.Value) >= bigValueBytes {
+		r.Value = bytes.Clone(r.Value)
+		s.mu.Lock()
+		s.copies = append(s.copies, weak.Make(&r.Value[0]))
+		s.mu.Unlock()
+		time.Sleep(time.Duration(s.readLatency.Load()))
+	}
+	return r, found, err
+}
+
+func (s *copyingStore) Apply(records []node.Record) ([]node.Version, error) {
+	s.pending.Add(int64(len(records)))
+	defer s.pending.Add(int64(-len(records)))
+	time.Sleep(time.Duration(s.latency.Load()))
+	return s.Store.Apply(records)
+}
+
+// held returns the number of copies to which the server still refers.
+func (s *copyingStore) held() int {
+	runtime.GC()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.copies = slices.DeleteFunc(s.copies, func(p weak.Pointer[byte]) bool { return p.Value() == nil })
+	return len(s.copies)
+}
+
+// bigValueRing is a programRing of three servers with copyingStores.
+type bigValueRing struct {
+	*programRing
+	procs  []*process
+	stores []*copyingStore
+}
+
+func inBigValueRing(t *testing.T, f func(r *bigValueRing)) {
+	t.Helper()
+	inCluster(t, 71, node.DefaultConfig(), func(c *cluster) {
+		r := &bigValueRing{programRing: &programRing{cluster: c, sender: node.NewSender(1)}}
+		for i := range 3 {
+			s := &copyingStore{Store: contract.StoreOf(store.NewMemory())}
+			p := c.restart(node.Identity{Process: [16]byte{byte(i + 1)}, VNodes: 1}, fmt.Sprintf("10.0.0.%d:7400", i+1), s)
+			p.SetPlacement(ring.BySlot)
+			p.SetRunner(runLists, nil)
+			r.procs, r.stores = append(r.procs, p), append(r.stores, s)
+		}
+		c.assemble(r.procs)
+		c.converge(time.Minute)
+		f(r)
+	})
+}
+
+// fill stores big values under n keys of one owner. The keys have a hash tag for each tagSize of them.
+func (r *bigValueRing) fill(owner *process, n, tagSize int) (keys [][]byte) {
+	value := bytes.Repeat([]byte("v"), bigValueBytes)
+	for tag := 0; len(keys) < n; tag++ {
+		for i := range tagSize {
+			put := node.Op{Kind: node.OpPut, Key: fmt.Appendf(nil, "{%d}%d", tag, i), Value: value, Level: node.LevelAll}
+			if _, err := owner.Serve(r.t.Context(), put); err != nil {
+				break // another server owns the tag
+			}
+			keys = append(keys, put.Key)
+		}
+	}
+	return keys
+}
+
+// However many short writes to large values arrive together, the owner holds only a budget's worth of the old values,
+// and executes every write.
+func TestReplacedValuesShareABudget(t *testing.T) {
+	const keys = 2 * budgetValues
+	each := func(op node.Op) func(*bigValueRing, [][]byte) []node.Op {
+		return func(_ *bigValueRing, keys [][]byte) (ops []node.Op) {
+			for _, op.Key = range keys {
+				ops = append(ops, op)
+			}
+			return ops
+		}
+	}
+	together := func(op node.Op) func(*bigValueRing, [][]byte) []node.Op {
+		return func(r *bigValueRing, keys [][]byte) []node.Op {
+			txn, err := node.Txn(each(op)(r, keys))
+			if err != nil {
+				r.t.Fatal(err)
+			}
+			return []node.Op{txn}
+		}
+	}
+	idlePrograms := func(r *bigValueRing, keys [][]byte) (ops []node.Op) {
+		for _, key := range keys {
+			op := r.begin("sleep 1ms")
+			op.Key = key
+			ops = append(ops, op)
+		}
+		return ops
+	}
+	remove, touch := node.Op{Kind: node.OpDelete}, node.Op{Kind: node.OpTouch, TTL: time.Hour}
+	extend := node.Op{Kind: node.OpAppend, Value: []byte("x")}
+	for _, test := range []struct {
+		name          string
+		tagSize       int
+		ops           func(r *bigValueRing, keys [][]byte) []node.Op
+		mostHeld      int
+		wantValueSize int
+	}{
+		{"deletes", 1, each(remove), budgetValues, 0},
+		{"touches", 1, each(touch), budgetValues, bigValueBytes},
+		{"appends in several tags", 4, each(extend), budgetValues, bigValueBytes + 1},
+		{"programs", 1, idlePrograms, 2 * budgetValues, bigValueBytes}, // their slow confirmations become gathered reads
+		{"a transaction that deletes", keys, together(remove), budgetValues, 0},
+		{"a transaction that touches", keys, together(touch), keys, bigValueBytes}, // its journal needs them all
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			inBigValueRing(t, func(r *bigValueRing) {
+				owner := r.procs[0]
+				keys := r.fill(owner, keys, test.tagSize)
+				for _, p := range r.procs[1:] {
+					r.setFar(p.addr, 200*time.Millisecond)
+				}
+				ops := test.ops(r, keys)
+				var pending sync.WaitGroup
+				pending.Add(len(ops))
+				owner.ServeAll(r.t.Context(), ops, func(answers []node.Answer) {
+					for _, a := range answers {
+						if a.Err != nil {
+							r.t.Errorf("operation %d: %v", a.Index, a.Err)
+						}
+						pending.Done()
+					}
+				})
+				time.Sleep(150 * time.Millisecond)
+				if held := r.stores[0].held(); held > test.mostHeld {
+					r.t.Errorf("the owner holds %d values, want at most %d", held, test.mostHeld)
+				}
+				pending.Wait()
+				for _, key := range keys {
+					if got, err := owner.Do(r.t.Context(), node.Op{Kind: node.OpGet, Key: key}); err != nil || len(got.Value) != test.wantValueSize {
+						r.t.Errorf("%s has %d bytes, %v; want %d", key, len(got.Value), err, test.wantValueSize)
+					}
+				}
+			})
+		})
+	}
+}
+
+// While writes wait for memory, a slow disk does not let further turns read any number of values at once.
+func TestReadsOfTurnsWaitWhileMemoryIsScarce(t *testing.T) {
+	inBigValueRing(t, func(r *bigValueRing) {
+		const first, mostReading = budgetValues + 1, 4
+		owner := r.procs[0]
+		keys := r.fill(owner, 2*first, 1)
+		for _, p := range r.procs[1:] {
+			r.setFar(p.addr, 500*time.Millisecond)
+		}
+		var clients sync.WaitGroup
+		for i, key := range keys {
+			if i == first {
+				time.Sleep(50 * time.Millisecond)
+				r.stores[0].readLatency.Store(int64(300 * time.Millisecond))
+			}
+			clients.Go(func() {
+				if _, err := owner.Serve(r.t.Context(), node.Op{Kind: node.OpDelete, Key: key}); err != nil {
+					r.t.Errorf("%s: %v", key, err)
+				}
+			})
+		}
+		time.Sleep(250 * time.Millisecond)
+		if held := r.stores[0].held(); held > budgetValues+mostReading {
+			r.t.Errorf("the owner holds %d values, want at most %d", held, budgetValues+mostReading)
+		}
+		r.stores[0].readLatency.Store(0)
+		clients.Wait()
+	})
+}
+
+// The retries that reach a new owner hold no values while it asks the replicas about their earlier attempts.
+func TestRecallsHoldNoValues(t *testing.T) {
+	inBigValueRing(t, func(r *bigValueRing) {
+		keys := r.fill(r.procs[0], 4, 1)
+		r.kill(r.procs[0])
+		owner, other := r.roles(string(keys[0]))
+		r.setFar(other.addr, 200*time.Millisecond)
+		var clients sync.WaitGroup
+		for i, key := range keys {
+			retry := node.Op{Kind: node.OpDelete, Key: key, Request: node.RequestID{byte(i + 1)}, Retry: true, Age: time.Millisecond}
+			clients.Go(func() { _, _ = owner.Serve(r.t.Context(), retry) }) // the outcome does not matter here
+		}
+		time.Sleep(100 * time.Millisecond)
+		if held := r.stores[slices.Index(r.procs, owner)].held(); held > 0 {
+			r.t.Errorf("the owner holds %d values", held)
+		}
+		clients.Wait()
+	})
+}
+
+// Programs get the values that their owner has dropped for lack of memory.
+func TestDroppedValuesAreReadAgain(t *testing.T) {
+	inBigValueRing(t, func(r *bigValueRing) {
+		keys := r.fill(r.procs[0], 2*budgetValues, 1)
+		var clients sync.WaitGroup
+		for _, key := range keys {
+			clients.Go(func() {
+				op := r.begin(fmt.Sprintf("sleep 100ms;get %s", key))
+				op.Key = key
+				if got, err := r.procs[0].Do(r.t.Context(), op); err != nil || len(got.Value) != bigValueBytes {
+					r.t.Errorf("%s: got %d bytes, %v", key, len(got.Value), err)
+				}
+			})
+		}
+		clients.Wait()
+	})
+}
+
+// Writes continue beside a replica whose disk hangs. The owners do not keep their old values for it, neither they nor the
+// replica pile up new ones, and the replica catches up afterward.
+func TestSlowReplicaHoldsFewValues(t *testing.T) {
+	const backlog = 2 * budgetValues
+	for _, owners := range []int{1, 2} {
+		t.Run(fmt.Sprint(owners, " owners"), func(t *testing.T) {
+			inBigValueRing(t, func(r *bigValueRing) {
+				var keys [][]byte
+				for _, p := range r.procs[:owners] {
+					keys = append(keys, r.fill(p, 1, 1)...)
+				}
+				r.stores[2].latency.Store(int64(time.Second))
+				r.valueBytes.Store(0)
+				for range backlog * 3 / 2 / owners {
+					for i, key := range keys {
+						r.do(r.procs[i], node.Op{Kind: node.OpAppend, Key: key, Value: []byte("x")})
+					}
+				}
+				time.Sleep(10 * time.Millisecond)
+				pending, whole := r.stores[2].pending.Load(), r.valueBytes.Load()/bigValueBytes
+				if pending > int64(owners*backlog) {
+					r.t.Errorf("%d records wait for the replica, want at most %d", pending, owners*backlog)
+				}
+				if restored := pending - whole; restored > backlog { // a real transport limits the whole records
+					r.t.Errorf("the replica has restored %d values from deltas, want at most %d", restored, backlog)
+				}
+				if held := r.stores[0].held(); held > 0 {
+					r.t.Errorf("the owner still holds %d old values", held)
+				}
+				r.stores[2].latency.Store(0)
+				r.eventually(time.Minute, func() error {
+					for i, key := range keys {
+						want, _ := r.procs[i].store.Version(key)
+						if got, _ := r.procs[2].store.Version(key); got != want {
+							return fmt.Errorf("the replica has version %v of %s, want %v", got, key, want)
+						}
+					}
+					return nil
+				})
+			})
+		})
+	}
+}
