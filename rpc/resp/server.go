@@ -47,7 +47,7 @@ var serverCommands = []command{
 	{
 		spec: spec{
 			Name: "wait", Syntax: "numreplicas timeout", Arity: 3, Flags: redis.NoScript, Group: "generic", Since: "3.0.0",
-			Differs: "returns immediately. The reply is the lowest number of replicas that acknowledged any successful write of the connection, not counting the server that owns the key. It is 0 if the last write has failed, or if any write since the previous `WAIT` had an unknown outcome. Before the first write, it is 1 if any replica is in sync",
+			Differs: "counts the replicas that have all successful writes of the connection, without the servers that own the keys. See [Waiting for replicas](#waiting-for-replicas)",
 		},
 		serve: wait,
 	},
