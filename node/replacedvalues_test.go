@@ -289,3 +289,33 @@ func TestSlowReplicaHoldsFewValues(t *testing.T) {
 		})
 	}
 }
+
+// A program may change the TTL of a value that the owner has dropped, without getting the value first.
+func TestProgramTouchesDroppedValue(t *testing.T) {
+	inBigValueRing(t, func(r *bigValueRing) {
+		owner := r.procs[0]
+		keys := r.fill(owner, 2*budgetValues, 2*budgetValues)
+		owner.SetRunner(func(_ node.Tag, programs [][]byte) (b node.Batch, err error) {
+			for _, key := range programs {
+				b.Replies = append(b.Replies, node.Reply{Wrote: true})
+				b.Writes = append(b.Writes, node.Op{Kind: node.OpTouch, Key: key, TTL: time.Hour})
+			}
+			return b, nil
+		}, nil)
+		ops := make([]node.Op, len(keys))
+		for i, key := range keys {
+			ops[i] = node.Op{Kind: node.OpProgram, Key: key, Value: key}
+			r.sender.Begin(&ops[i])
+		}
+		for _, a := range owner.DoBatch(r.t.Context(), ops) {
+			if a.Err != nil {
+				r.t.Error(a.Err)
+			}
+		}
+		for _, key := range keys {
+			if got, err := owner.Do(r.t.Context(), node.Op{Kind: node.OpGet, Key: key}); err != nil || len(got.Value) != bigValueBytes {
+				r.t.Errorf("%s has %d bytes, %v; want %d", key, len(got.Value), err, bigValueBytes)
+			}
+		}
+	})
+}

@@ -155,6 +155,11 @@ func (t *turn) change(write *kv.Op) error {
 	if err := t.server.checkGrowth(write); err != nil {
 		return err
 	}
+	if write.Kind == kv.OpTouch { // the Runner may have forgotten the value, or may never have asked for it
+		if err := t.restoreValue(c); err != nil {
+			return err
+		}
+	}
 	c.write = write
 	return t.server.validate(write)
 }
