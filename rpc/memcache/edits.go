@@ -13,12 +13,12 @@ import (
 	"github.com/chordkv/chord/rpc/internal/item"
 )
 
-// This file executes the requests that read before they write. On a quiet key, that takes a read and a conditional
-// write. On a busy key the condition would keep failing, so the edit runs as a program at the key's owner. Quiet keys
-// do without a program because its reply is stored with the key, and because many edits turn out to write nothing.
+// This file executes the requests that read before they write. A read and a conditional write would keep failing on a
+// busy key, so an edit runs as a program at the key's owner instead. However, the reply to a program is stored with the
+// key. An edit that may return a value, or may have nothing to write, therefore becomes a program only if its key is busy.
 
 const (
-	// busyWithin is how recently a key must have changed for an edit to skip the conditional write.
+	// An edit skips the conditional write if its key has changed within busyWithin plus twice the duration of its read.
 	busyWithin = 50 * time.Millisecond
 	// cheapReply is the size of a value up to which a program may return it without an earlier conflict.
 	cheapReply = 256
@@ -34,7 +34,10 @@ func (d *Door) update(ctx context.Context, q *request) {
 			return
 		}
 	}
-	out, err := d.editOnce(ctx, e)
+	out, err := item.Outcome{}, door.ErrBusy
+	if q.increments || !needsNoRead(e) { // after a refused increment, the edit usually writes nothing
+		out, err = d.editOnce(ctx, e)
+	}
 	if errors.Is(err, door.ErrBusy) {
 		out, err = d.editAtOwner(ctx, e)
 	}
@@ -47,10 +50,22 @@ func (d *Door) update(ctx context.Context, q *request) {
 	q.accept(&out, err)
 }
 
+// needsNoRead reports whether an edit has a short reply, and writes any item that it finds.
+func needsNoRead(e *item.Edit) bool {
+	switch e.Kind {
+	case item.Count, item.Mark, item.Append, item.Prepend:
+		return e.CAS == nil
+	case item.Read:
+		return e.Bare && e.Life != nil
+	}
+	return false
+}
+
 // editOnce attempts a conditional write, unless that is likely to fail. If the key is busy, the error is door.ErrBusy.
 func (d *Door) editOnce(ctx context.Context, e *item.Edit) (item.Outcome, error) {
+	began := time.Now()
 	return editWith(ctx, e, d.keys.Internal(contract.InModule{}).UpdateOnce, func(old *node.Result, out *item.Outcome) bool {
-		recent := old.Found && time.Since(time.UnixMilli(old.Version.Millis())) < busyWithin
+		recent := old.Found && time.Since(time.UnixMilli(old.Version.Millis())) < busyWithin+2*time.Since(began)
 		return recent && e.CAS == nil && len(out.Value) <= cheapReply // a matching CAS value shows that the key is quiet
 	})
 }

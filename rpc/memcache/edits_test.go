@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -16,7 +17,9 @@ import (
 	"github.com/chordkv/chord/internal/testutil/raced"
 	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/rpc/access"
 	"github.com/chordkv/chord/rpc/door"
+	"github.com/chordkv/chord/rpc/memcache"
 	"github.com/chordkv/chord/rpc/resp"
 )
 
@@ -193,6 +196,28 @@ func TestEditAtEarlierOwner(t *testing.T) {
 		got := c.send("set k 0 50 1\r\n1\r\nma k v t\r\nmd k I\r\nmg k v T70 t\r\n")
 		if want := "STORED\r\nVA 1 t50\r\n2\r\nHD\r\nVA 1 t70 X W\r\n2\r\n"; got != want || programs != 3 {
 			t.Errorf("got %q after %d programs, want %q after 3", got, programs, want)
+		}
+	})
+}
+
+// The owner does not check permissions, so a client that may only read must not get its edit sent there.
+func TestEditNeedsWritePermission(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
+		p, secrets := newOwner(t), access.NewKeys([]access.Secret{{1}})
+		token, err := secrets.NewToken(access.Grant{Role: access.Client, Name: "web", Read: []string{"k"}}, time.Now(), time.Hour)
+		if err != nil {
+			t.Fatal(err)
+		}
+		keys := door.NewKeys(p)
+		keys.Guard = access.NewGuard(access.NewCertificates(secrets, access.CertificateOptions{Now: time.Now}))
+		conn, _ := net.Pipe()
+		reader := &client{t: t, s: memcache.New(memcache.Config{Keys: keys, MaxValue: maxValue}).Session(conn)}
+		defer reader.s.Close()
+		reader.send(fmt.Sprintf("set login 0 0 %d\r\n%s\r\n", len(token.Text()), token.Text()))
+		clientOf(t, p).send("set k 0 0 1\r\n1\r\n")
+		got := reader.send("ma k t\r\nmd k x\r\nmg k v T5\r\nmg k v t\r\n")
+		if strings.Count(got, "CLIENT_ERROR") != 3 || !strings.HasSuffix(got, "VA 1 t-1\r\n1\r\n") {
+			t.Errorf("got %q, want three refusals and the unchanged item", got)
 		}
 	})
 }
