@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/chordkv/chord/internal/redis/lua"
 	"github.com/chordkv/chord/internal/testutil/doortest"
 	"github.com/chordkv/chord/internal/testutil/raced"
 	"github.com/chordkv/chord/internal/testutil/testtier"
@@ -206,6 +207,7 @@ func TestScriptEndsAtDeadline(t *testing.T) {
 func TestRefusalsNameTheirCause(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		d := start(t)
+		lua.SetBudget(d.scripts, 4<<20)
 		exchange := serveOnce(t, door.Config{Open: d.Session, Memory: door.NewMemoryWithReads(4<<20, 4<<20)})
 		c, long := d.talk(t), strings.Repeat("a", 100_000)
 		c.ask("sadd", "set", long)
@@ -223,7 +225,7 @@ func TestRefusalsNameTheirCause(t *testing.T) {
 			{bulks("scan", "0", "match", "*["+long+"]b"), "-ERR matching the pattern takes too long"},
 			{"select 16\r\n" + bulks("set", long[:900], "v") + bulks("eval", "return redis.call('keys', ARGV[1])", "0", "*["+long+"]b"), "matching the pattern takes too long"},
 			{bulks(append([]string{"rpush", "list"}, make([]string, 50_000)...)...), "-ERR the command needs more memory"},
-			{bulks("script", "load", "return '"+long+"'"), "-ERR the command needs more memory"},
+			{bulks("script", "load", "return {"+strings.Repeat("function()end,", 7000)+"}"), "-ERR the script is too large for this server's memory"},
 			{watches, "-ERR the watched keys exceed"},
 			{"config set slowlog-max-len 10000\r\n", "argument must be between 0 and 1000 inclusive"},
 			{inMulti(bulks("set", "k", strings.Repeat(long, 11)), "set other v\r\n"), "-EXECABORT"},
