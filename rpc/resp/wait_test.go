@@ -172,8 +172,8 @@ func TestBlockedWaitHoldsNoRoom(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		server, admission := admittingServer(t, start(t))
 		var clients sync.WaitGroup
-		for i := range 10 { // together, they exceed the initial limit
-			writes := strings.Repeat(fmt.Sprintf("set %d v\r\n", i), 500)
+		for i := range 200 { // together, they exceed the initial limit
+			writes := strings.Repeat(fmt.Sprintf("set %d v\r\n", i), 30)
 			clients.Go(func() {
 				if got := pipeThrough(server, writes+"wait 1 100\r\n"); !strings.HasSuffix(got, "+OK\r\n:0\r\n+OK\r\n") {
 					t.Errorf("got %q at the end", got[max(len(got)-50, 0):])
