@@ -78,7 +78,7 @@ func (c *conn) takeBacklog() {
 		return
 	}
 	b := *noted
-	if l.current != nil { // some of the input is from an earlier pause
+	if l.current != nil && c.endOf(l.current) > l.consumed { // some of the input is from an earlier pause
 		b.first = l.current.first
 	}
 	l.current = &b

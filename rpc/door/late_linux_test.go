@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/load"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/rpc/internal/rawio"
 )
 
@@ -258,6 +259,23 @@ func TestBacklogOfPause(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The first backlog is dated by the kernel, so only real time can make it old.
+func TestServedBacklogDoesNotDateTheNext(t *testing.T) {
+	testtier.FullOnly(t)
+	const timeout = 5 * time.Second
+	onEveryPath(t, timeout, func(p *pausable) {
+		p.pause(time.Hour, func() { p.send("w\n") })
+		p.server.pauses.notice(time.Now())
+		p.read(1)
+		time.Sleep(timeout + maxSilence)
+		p.pause(2*maxSilence, func() { p.send("w\n", "w\n") })
+		p.server.pauses.notice(time.Now())
+		if got := p.read(2); strings.Contains(got, "-") {
+			p.t.Errorf("got %q", got)
+		}
+	})
 }
 
 // The last command is dated by the kernel, so only real time can make it old.
