@@ -54,6 +54,7 @@ type transaction struct {
 	// unguarded is set if a WATCH has been refused or unavailable. EXEC then replies as if a key had changed, because
 	// some client libraries ignore the reply to WATCH.
 	unguarded      bool
+	watchMoved     bool // a WATCH has got MOVED; see session.redirect
 	precedesWrites bool // command.precedesWrites holds for one of the queued commands
 
 	queue *commandQueue // nil while it is empty
@@ -136,7 +137,7 @@ func (t *transaction) unwatch(d *Door) {
 	for _, w := range t.watch {
 		d.queued.Add(-int64(len(w.key) + watchedBytes))
 	}
-	t.watch, t.unguarded = nil, false
+	t.watch, t.unguarded, t.watchMoved = nil, false, false
 }
 
 // end drops the queued commands and the watched keys.

@@ -24,7 +24,8 @@ const (
 var routeNames = [...]string{"owner", "forwarded", "moved"}
 
 // redirect returns a MOVED error, or nil if this server executes the command. It never redirects a command whose keys
-// are in several slots, or one inside a transaction, because not all clients restart a transaction.
+// are in several slots, or one inside a transaction, because not all clients restart a transaction. The exception
+// is a transaction whose WATCH was redirected, which must not commit without it.
 func (s *session) redirect(cmd *command, args [][]byte) error {
 	slot := slotOf(cmd, args)
 	if slot < 0 || cmd.Flags&redis.PubSub != 0 || s.pipeline.atomic {
@@ -35,13 +36,14 @@ func (s *session) redirect(cmd *command, args [][]byte) error {
 	case slot == ring.Slots || !s.slots.ordered: // the keys have several owners, or slots do not determine the owner
 	case s.slots.owners[slot] == 0:
 		how = atOwner
-	case !s.tx.open && s.tx.watch == nil && s.introduced():
+	case s.tx.open && s.tx.watchMoved, !s.tx.open && s.tx.watch == nil && s.introduced():
 		how = moved
 	}
 	s.door.routes[how].Add(1)
 	if how != moved {
 		return nil
 	}
+	s.tx.watchMoved = s.tx.watchMoved || cmd.Name == "watch"
 	host, port := s.at(&s.slots.processes[s.slots.owners[slot]])
 	return redis.Error(fmt.Sprintf("MOVED %d %s:%d", slot, host, port))
 }

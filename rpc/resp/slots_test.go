@@ -67,6 +67,9 @@ func TestCluster(t *testing.T) {
 			{cluster, "eval 'return 1' 1 foo", "-MOVED 12182 10.0.0.3:6380"},
 			{cluster, "zunion 2 foo {foo}2", "-MOVED 12182 10.0.0.3:6380"},
 			{cluster, "watch foo", "-MOVED 12182 10.0.0.3:6380"},
+			{cluster, "multi", "+OK"},
+			{cluster, "set foo 2", "-MOVED 12182 10.0.0.3:6380"}, // it has lost its WATCH
+			{cluster, "exec", "-EXECABORT Transaction discarded because of previous errors."},
 			{cluster, "spublish foo hello", ":0"},    // any process does
 			{cluster, "mget foo bar", "*2 $1 1 $-1"}, // in two slots
 			{cluster, "get bar", "$-1"},
