@@ -56,6 +56,7 @@ type usage struct {
 type Client struct {
 	admission *Admission
 	tolerance time.Duration
+	bulk      *Client // see Lane; nil until it is needed
 
 	express Cost          // how much work it may have in flight beyond the limit
 	running Cost          // in the express lane
@@ -135,7 +136,7 @@ func (a *Admission) used() usage {
 // hasRoom reports whether the main lane admits a request. Its size does not matter, so small requests cannot starve it.
 func (a *Admission) hasRoom() bool {
 	u := a.used()
-	return u.main < a.limiter.limit || u.tickets < minTickets
+	return u.main < a.limiter.limit || u.tickets < minTickets && !a.runsAlone(u)
 }
 
 // share returns how much room one request gets if room is short. Each client then has a turn within about four times the

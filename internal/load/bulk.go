@@ -1,6 +1,10 @@
 package load
 
-import "time"
+import (
+	"context"
+	"sync/atomic"
+	"time"
+)
 
 // One command can have a million keys. If it took its room from the main lane, every other client would wait until it
 // ends. Large commands therefore wait for each other in a lane of their own, which is a second Admission. A command
@@ -10,84 +14,101 @@ import "time"
 // bulkCost is the least cost of a command in the bulk lane. That is 256 small writes, or a value of 512 KiB.
 const bulkCost = 256 * Write
 
-// clientFor returns the client that stands for the connection in a command's lane.
-func (p *Pipeline) clientFor(cost Cost) *Client {
+// Lane returns the client that stands for c in the lane of a request.
+func (c *Client) Lane(cost Cost) *Client {
 	if cost < bulkCost {
-		return &p.Client
+		return c
 	}
-	if p.bulk == nil {
-		p.bulk = p.Client.bulkClient()
-	}
-	p.bulk.follow(&p.Client)
-	return p.bulk
+	return c.inBulkLane()
 }
 
-// bulkClient returns a client of the bulk lane that stands for c.
-func (c *Client) bulkClient() *Client {
+// inBulkLane also gives that lane the latency target of the main one, whose clients share the owners' queues.
+func (c *Client) inBulkLane() *Client {
 	a := c.admission
-	a.lock()
+	now := a.lock()
 	defer a.mu.Unlock()
+	a.limiter.serve(c.tolerance, now)
+	a.watchDistance(now)
 	if a.bulk == nil {
 		a.bulk = &Admission{parent: a, start: a.start}
 	}
-	return &Client{admission: a.bulk, tolerance: c.tolerance}
+	if c.bulk == nil {
+		c.bulk = &Client{admission: a.bulk}
+	}
+
+	l := &a.bulk.limiter
+	a.bulk.mu.Lock()
+	defer a.bulk.mu.Unlock()
+	c.bulk.tolerance, l.base = a.limiter.tolerance, a.limiter.base
+	l.serve(c.bulk.tolerance, now)
+	l.floor = l.resting() // the cost of a large command is known well, so a higher latency has other causes
+	return c.bulk
 }
 
-// follow gives a client of the bulk lane the latency target of the main lane, whose clients share the owners' queues.
-func (c *Client) follow(main *Client) {
-	a := main.admission
-	now := a.lock()
-	defer a.mu.Unlock()
-	a.limiter.serve(main.tolerance, now)
-	a.watchDistance(now)
-
-	lane := c.admission
-	lane.mu.Lock()
-	defer lane.mu.Unlock()
-	c.tolerance, lane.limiter.base = a.limiter.tolerance, a.limiter.base
-	lane.limiter.serve(c.tolerance, now)
+// runsAlone reports whether the bulk lane is occupied by one huge command, beside which no other may start. A huge value
+// cannot be divided, and two of them would delay the commits at their owners beyond a short timeout.
+func (a *Admission) runsAlone(u usage) bool {
+	return a.parent != nil && a.limiter.tolerance <= minTolerance && u.main >= maxCost/4
 }
 
-// part returns how much work a command of the bulk lane may have in flight. The caller holds the lock.
-func (a *Admission) part() Cost { return max(a.limiter.limit/Cost(max(a.open, 1)), Write) }
+// inBulkLane reports whether the ticket has room in the bulk lane.
+func (t *Ticket) inBulkLane() bool { return t.client != nil && t.client.admission.parent != nil }
 
 // Parts divides the operations of a run in the bulk lane.
 type Parts struct {
-	pipeline   *Pipeline
-	size, left int // operations in the current part, and from its start on
+	pipeline *Pipeline
+	taken    atomic.Bool
+
+	left       int // operations from the start of the current part on
+	least      int // the size that the parts need to end in time
 	began, end time.Time
 }
 
-// Divide returns the parts of a run that has so many operations, and must end within timeLeft. It returns nil unless
-// the run is in the bulk lane. Any goroutine of the run may call it, but only the first call succeeds.
-func (p *Pipeline) Divide(ops int, timeLeft time.Duration) *Parts {
-	if !p.divisible.CompareAndSwap(true, false) {
+type partsKey struct{}
+
+// InParts returns the context for so many operations that may execute in parts. They must end before the Pipeline is
+// used again. Unless the run is in the bulk lane, InParts returns ctx.
+func (p *Pipeline) InParts(ctx context.Context, ops int) context.Context {
+	if p == nil || ops < 2 || !p.ticket.inBulkLane() || p.spent == 0 {
+		return ctx
+	}
+	return context.WithValue(ctx, partsKey{}, &Parts{pipeline: p})
+}
+
+// TakeParts returns the Parts of a context from InParts, or nil. Only the first call gets them.
+func TakeParts(ctx context.Context) *Parts {
+	s, _ := ctx.Value(partsKey{}).(*Parts)
+	if s == nil || s.taken.Swap(true) {
 		return nil
 	}
-	return &Parts{pipeline: p, left: ops, end: time.Now().Add(timeLeft / 4 * 3)}
+	if deadline, ok := ctx.Deadline(); ok {
+		s.end = deadline.Add(-time.Until(deadline) / 2)
+	}
+	return s
 }
 
 // Next declares that the previous part has ended, and returns the size of the next. left is the number of operations
 // that have not been executed.
 func (s *Parts) Next(left int) (size int) {
 	p, now := s.pipeline, time.Now()
-	t, done := &p.ticket, s.left-left
-	t.client.follow(&p.Client)
-	lane := t.client.admission
+	lane := p.Client.inBulkLane().admission
 	at := lane.lock()
 	defer lane.mu.Unlock()
-	if done > 0 && !p.outage.Load() {
+	if done, took := s.left-left, now.Sub(s.began); done > 0 {
+		// A slow disk can cause a latency that small parts do not cure. The command must still end in time.
+		partsLeft := max(s.end.Sub(now)/max(took, 1), 1)
+		s.least = max(s.least, int(time.Duration(left)/partsLeft))
+
 		cost := max(Cost(int64(p.spent)*int64(done)/int64(s.left)), 1)
-		t.renew(cost, at)
 		p.spent = max(p.spent-cost, 1)
+		if !p.outage.Load() {
+			lane.limiter.perCost = took / time.Duration(cost)
+			p.ticket.renew(cost, at)
+		}
 	}
-	size = int(int64(left) * int64(min(lane.part(), p.spent)) / int64(p.spent))
-	// A slow disk or other clients can cause a latency that small parts do not cure. The command must still end in time.
-	if late := done > 0 && now.Sub(s.began).Seconds()*float64(left)/float64(done) > s.end.Sub(now).Seconds(); late {
-		size = max(size, min(2*s.size, left))
-	}
-	s.size, s.left, s.began = max(size, 1), left, now
-	return s.size
+	share := min(lane.limiter.limit/Cost(max(lane.open, 1)), p.spent)
+	s.left, s.began = left, now
+	return max(int(int64(left)*int64(share)/int64(p.spent)), s.least, 1)
 }
 
 // renew records that a part of the ticket's work has ended, and starts a new lease. The caller holds the lock.

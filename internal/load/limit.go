@@ -34,7 +34,7 @@ type limiter struct {
 	lowered time.Duration // work that began earlier says nothing about the current limit
 	round   round
 
-	// The last round's mean latency, and that latency for each unit of a ticket's cost. Both are 0 after a pause.
+	// The last round's mean latency, and the latency of the last Parts for each unit of cost. Both are 0 after a pause.
 	latency, perCost time.Duration
 
 	floor Cost // see Admission.SetFloor
@@ -53,7 +53,6 @@ type round struct {
 	done, late Cost
 	tolerant   Cost          // the part of done whose clients would tolerate more than the limiter does
 	latencies  time.Duration // their sum, weighted by cost
-	took       time.Duration // their plain sum
 	peak       Cost          // the most work in flight
 	full       bool          // the limit has held work back
 }
@@ -93,7 +92,6 @@ func (l *limiter) finish(cost, inFlight Cost, tolerance, began, now time.Duratio
 	}
 	r, took, target := &l.round, now-began, l.target()
 	r.done, r.latencies = r.done+cost, r.latencies+time.Duration(cost)*took
-	r.took += took
 	if took > target {
 		r.late += cost
 	}
@@ -105,7 +103,7 @@ func (l *limiter) finish(cost, inFlight Cost, tolerance, began, now time.Duratio
 		return
 	}
 	mean := max(r.latencies/time.Duration(r.done), 1)
-	l.latency, l.perCost = mean, r.took/time.Duration(r.done)
+	l.latency = mean
 	if mean > target && r.late > r.done/4 { // a few unavailable keys raise only the mean
 		l.lower(mean, now)
 	} else {

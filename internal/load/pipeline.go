@@ -40,9 +40,6 @@ type Pipeline struct {
 	spent    Cost // of the ticket's room
 	expected Cost // of the next run
 
-	bulk      *Client     // stands for Client in the bulk lane; nil until it is needed
-	divisible atomic.Bool // see Divide
-
 	unadmitted time.Duration // see Charge
 
 	postponed Cost // of the next command; 0 unless it must wait
@@ -74,8 +71,8 @@ func (p *Pipeline) Admit(cost Cost, awaited bool) Verdict {
 	ok := true
 	switch missing := p.spent + cost - p.ticket.room; {
 	case p.ticket.room == 0:
-		p.ticket, ok = p.clientFor(cost).TryAcquire(cost)
-	case (cost >= bulkCost) != (p.ticket.client == p.bulk): // a run stays in one lane
+		p.ticket, ok = p.Client.Lane(cost).TryAcquire(cost)
+	case cost >= bulkCost && !p.ticket.inBulkLane(): // small commands may follow it into its lane
 		ok = false
 	case missing > 0: // taking a little more saves most commands the lock
 		ok = p.ticket.extend(missing, max(missing, min(p.spent, 16*Write)))
@@ -85,9 +82,6 @@ func (p *Pipeline) Admit(cost Cost, awaited bool) Verdict {
 		return Postpone
 	}
 	p.spent += cost
-	if cost >= bulkCost {
-		p.divisible.Store(true)
-	}
 	return Execute
 }
 
@@ -122,7 +116,7 @@ func (p *Pipeline) Postponed() (postponed, awaited bool) { return p.postponed > 
 // one command.
 func (p *Pipeline) Wait(patience Patience) {
 	var err error
-	p.ticket, err = p.clientFor(p.postponed).Await(context.Background(), p.postponed, p.expected, patience)
+	p.ticket, err = p.Client.Lane(p.postponed).Await(context.Background(), p.postponed, p.expected, patience)
 	p.postponed, p.refused = 0, err != nil
 }
 
@@ -187,9 +181,6 @@ func (p *Pipeline) Detach() (end func()) {
 
 func (p *Pipeline) takeTicket() (t Ticket, spent Cost) {
 	t, spent = p.ticket, p.spent
-	if p.bulk != nil {
-		p.divisible.Store(false)
-	}
 	p.ticket, p.spent, p.refused = Ticket{}, 0, false
 	switch {
 	case spent > 0 && p.postponed > 0:

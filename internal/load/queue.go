@@ -24,9 +24,10 @@ type queue struct {
 	cost    Cost // the room of all waiters
 	clients int  // that have waiters
 
-	// A stream has only one request in the queue at a time, so an empty queue stands until there is room to spare.
-	standing bool
-	formed   time.Duration
+	// A stream has only one request in the queue at a time, so a queue that has just emptied still stands, unless there is
+	// room to spare.
+	standing        bool
+	formed, emptied time.Duration
 }
 
 type waiter struct {
@@ -81,13 +82,16 @@ func (c *Client) timeLeft(p Patience) time.Duration {
 }
 
 // count adds a waiter to the totals, or removes it if n is -1.
-func (q *queue) count(w *waiter, n int) {
+func (q *queue) count(w *waiter, n int, now time.Duration) {
 	c := w.client
 	if c.waiting == 0 || c.waiting+n == 0 {
 		q.clients += n
 	}
 	room := Cost(n) * min(w.room, maxCost)
 	c.waiting, c.queued, q.cost = c.waiting+n, c.queued+room, q.cost+room
+	if q.clients == 0 {
+		q.emptied = now
+	}
 }
 
 // enqueue returns a ticket or, if the work must wait, its entry in the queue.
@@ -104,8 +108,8 @@ func (c *Client) enqueue(least, most Cost) (Ticket, *waiter) {
 		rank: max(c.served, q.rank-int64(headStart)), arrival: q.arrivals,
 	}
 	c.served = w.rank + int64(min(w.room, maxCost))
-	q.count(w, 1)
-	if !q.standing {
+	q.count(w, 1, now)
+	if !q.standing || len(q.waiters) == 0 && now-q.emptied > a.limiter.tolerance {
 		q.standing, q.formed = true, now
 	}
 	heap.Push(&q.waiters, w)
@@ -123,7 +127,7 @@ func (w *waiter) leave(err error) (Ticket, error) {
 	}
 	heap.Remove(&a.queue.waiters, w.index)
 	c.served -= int64(min(w.room, maxCost))
-	a.queue.count(w, -1)
+	a.queue.count(w, -1, now)
 	c.active = now
 	a.record().waited(w.since, now)
 	if err == ErrOverloaded {
@@ -138,7 +142,7 @@ func (a *Admission) admitWaiters(now time.Duration) {
 	for len(q.waiters) > 0 && a.hasRoom() {
 		w := heap.Pop(&q.waiters).(*waiter)
 		q.rank, a.limiter.round.full = max(q.rank, w.rank), true
-		q.count(w, -1)
+		q.count(w, -1, now)
 		a.usage[a.period&1].dequeued += min(w.room, maxCost)
 		a.record().waited(w.since, now)
 		w.admitted <- w.client.grant(w.room, now)

@@ -121,13 +121,14 @@ func (a *Admission) latest(p Patience) time.Time {
 // Such a command would be applied only in part.
 func (t Ticket) unlessTooLate(p Patience, cost Cost) (Ticket, error) {
 	a := t.client.admission
-	if a.parent == nil || p.timeout == 0 {
+	waited := time.Since(p.since)
+	if !t.inBulkLane() || p.timeout == 0 || waited < p.timeout/4 { // the parts grow if they must, so the estimate is high
 		return t, nil
 	}
 	a.mu.Lock()
 	duration := a.limiter.perCost * time.Duration(cost)
 	a.mu.Unlock()
-	if time.Since(p.since)+duration*3/2 < p.timeout {
+	if waited+duration*3/2 < p.timeout {
 		return t, nil
 	}
 	t.Cancel()

@@ -1,6 +1,7 @@
 package load
 
 import (
+	"context"
 	"sync"
 	"testing"
 	"time"
@@ -136,24 +137,69 @@ func TestForwardedOperationsShortenTheQueue(t *testing.T) {
 
 // Small parts cannot cure the latency of a slow disk.
 func TestBulkCommandEndsInTime(t *testing.T) {
-	const ops, timeout = 100_000, 4500 * time.Millisecond
-	raced.Bubble(t, func(t *testing.T) {
-		p := Pipeline{Client: new(Admission).NewClient(minTolerance)}
-		p.Admit(ops*Write, true)
-		defer p.End()
-		began, parts := time.Now(), p.Divide(ops, timeout)
-		if p.Divide(ops, timeout) != nil {
-			t.Error("the run was divided twice")
-		}
-		for left := ops; left > 0; time.Sleep(150 * time.Millisecond) {
-			size := parts.Next(left)
-			if left == ops && size > ops/100 {
-				t.Errorf("the first part has %d operations", size)
+	const ops, timeout = 20_000, 4500 * time.Millisecond
+	for _, test := range []struct{ tolerance, latency, most time.Duration }{
+		{minTolerance, 150 * time.Millisecond, timeout * 2 / 3},
+		{maxTolerance, 150 * time.Millisecond, timeout / 3},
+		{maxTolerance, 500 * time.Millisecond, timeout * 2 / 3},
+	} {
+		raced.Bubble(t, func(t *testing.T) {
+			p := Pipeline{Client: new(Admission).NewClient(test.tolerance)}
+			for range 3 {
+				p.Admit(ops*Write, true)
+				timed, cancel := context.WithTimeout(t.Context(), timeout)
+				began, ctx := time.Now(), p.InParts(timed, ops)
+				parts := TakeParts(ctx)
+				if TakeParts(ctx) != nil {
+					t.Error("the run was divided twice")
+				}
+				for left := ops; left > 0; time.Sleep(test.latency) {
+					left -= parts.Next(left)
+				}
+				p.End()
+				cancel()
+				if took := time.Since(began); took > test.most || took < 2*test.latency {
+					t.Errorf("%+v: took %v", test, took)
+				}
 			}
-			left -= size
+		})
+	}
+}
+
+func TestSmallCommandsJoinABulkRun(t *testing.T) {
+	p := Pipeline{Client: new(Admission).NewClient(redisTolerance)}
+	defer p.End()
+	for i, cost := range []Cost{bulkCost, Write, bulkCost, Write} {
+		if p.Admit(cost, true) != Execute {
+			t.Fatalf("command %d was postponed", i)
 		}
-		if took := time.Since(began); took >= timeout {
-			t.Errorf("took %v", took)
+	}
+}
+
+func TestHugeValuesRunAloneBesideAShortTimeout(t *testing.T) {
+	for tolerance, want := range map[time.Duration]bool{minTolerance: false, maxTolerance: true} {
+		c, cost := new(Admission).NewClient(tolerance), Bytes(16<<20)
+		c.Lane(cost).TryAcquire(cost)
+		if _, ok := c.Lane(cost).TryAcquire(cost); ok != want {
+			t.Errorf("with a tolerance of %v, the second value was admitted: %t", tolerance, ok)
+		}
+	}
+}
+
+// Steady work keeps most of the room in use, but nothing has waited since an earlier burst.
+func TestEarlierBurstIsNoLastingOverload(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
+		r := &rpcs{client: new(Admission).NewClient(Tolerance(UsualTimeout)), at: &bottleneck{delay: 80 * time.Millisecond}, timeout: 2 * time.Second}
+		for turn := range 8000 {
+			count := map[int]int{1000: 100, 7000: 500}[turn]
+			for range count + 2 {
+				r.send(t)
+			}
+			time.Sleep(time.Millisecond)
+		}
+		r.all.Wait()
+		if r.early+r.refused+r.late > 0 {
+			t.Errorf("%d RPCs were refused at once, %d later, and %d were late", r.early, r.refused, r.late)
 		}
 	})
 }

@@ -29,10 +29,10 @@ var errOverBudget = errlike.New(ErrTooMuch, "the operations exceed their budget"
 
 // doMany executes operations in batches, and stops reading values once they exceed the reply size limit.
 func (k *Keys) doMany(ctx context.Context, ops []node.Op) []node.Answer {
+	parts := load.TakeParts(ctx)
 	if k.Guard != nil && slices.ContainsFunc(ops, func(op node.Op) bool { return k.allow(ctx, &op) != nil }) {
 		return rpc.DoAll(ctx, k.Do, ops) // which refuses those
 	}
-	parts := partsOf(ctx, len(ops))
 	if parts == nil && isNarrow(ops) {
 		return k.doAll(ctx, ops)
 	}
@@ -51,18 +51,6 @@ func (k *Keys) doMany(ctx context.Context, ops []node.Op) []node.Answer {
 		}
 	}
 	return s.answers
-}
-
-// partsOf returns the parts of a bulk command with so many operations, or nil if they need not be divided.
-func partsOf(ctx context.Context, ops int) *load.Parts {
-	if ops <= maxReads {
-		return nil
-	}
-	c, ok := ctx.Value(connKey{}).(*conn)
-	if !ok {
-		return nil
-	}
-	return c.admission.Divide(ops, timeLeft(ctx))
 }
 
 // returnsValue reports whether the result of an operation may be large.

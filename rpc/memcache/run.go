@@ -30,7 +30,7 @@ func (s *session) execute(ctx context.Context, requests []request) {
 				s.batch = append(s.batch, &requests[i])
 			}
 		}
-		s.ask(ctx, s.batch)
+		s.ask(s.admission.InParts(ctx, len(s.batch)), s.batch)
 		return
 	}
 	detached, done := quota.Detach(context.WithoutCancel(ctx))

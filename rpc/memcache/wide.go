@@ -73,7 +73,7 @@ func (s *session) askWithBudgets(ctx context.Context) (fits bool) {
 	}
 	memory := quota.From(ctx)
 	charged := memory.Taken()
-	answers, size := s.door.keys.DoAll(ctx, ops), 0
+	answers, size := s.door.keys.DoAll(s.admission.InParts(ctx, len(ops)), ops), 0
 	fits = true
 	for i := range answers {
 		size += len(answers[i].Result.Value)

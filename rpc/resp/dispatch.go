@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/contract"
+	"github.com/chordkv/chord/internal/load"
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/internal/redis/program"
 	"github.com/chordkv/chord/internal/redis/quota"
@@ -46,6 +47,8 @@ type dispatch struct {
 	s       *session
 	atOwner bool
 	rights  []byte
+
+	admission *load.Pipeline // set if runAll may execute in parts
 
 	postpones bool      // a program that overflows will run again later; see overflow.go
 	lateAt    time.Time // set for a wide pipeline; see late
@@ -98,7 +101,7 @@ func (x *dispatch) runAll(ops []node.Op, groups []*group) []node.Answer {
 	if len(ops) == 0 {
 		return nil
 	}
-	answers := x.s.door.keys.DoAll(x.ctx, ops)
+	answers := x.s.door.keys.DoAll(x.admission.InParts(x.ctx, len(ops)), ops)
 	for i, g := range sent {
 		if a := &answers[singles+i]; !x.accept(g, a.Result, a.Err) {
 			tasks.start(func() { x.retry(g) })

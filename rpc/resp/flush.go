@@ -28,14 +28,14 @@ func (p *pipeline) execute(ctx context.Context, s *session) (plan *plan, answers
 	plan = p.plan(ctx, s)
 	if plan != nil {
 		x := s.newDispatch(ctx, plan.atOwner)
-		x.postpones = p.divisible(s)
+		x.postpones, x.admission = p.divisible(s), p.admission
 		x.budgetPrograms(p, plan.groups)
 		answers = p.endPlan(x, plan, x.runAll(plan.ops, plan.groups))
 	} else if len(p.ops) == 1 {
 		answers = p.oneAnswer[:]
 		answers[0].Result, answers[0].Err = s.door.keys.Do(ctx, p.ops[0])
 	} else if len(p.ops) > 1 {
-		answers = s.door.keys.DoAll(ctx, p.ops)
+		answers = s.door.keys.DoAll(p.admission.InParts(ctx, len(p.ops)), p.ops)
 	}
 	return plan, answers
 }

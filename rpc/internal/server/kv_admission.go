@@ -46,7 +46,7 @@ func (s *Server) executeUnary(ctx context.Context, op node.Op, direct bool) (nod
 
 // awaitTurn waits until a unary RPC is admitted.
 func (s *Server) awaitTurn(ctx context.Context, cost load.Cost) (load.Ticket, error) {
-	client := &ctx.Value(callerKey{}).(*caller).admission
+	client := ctx.Value(callerKey{}).(*caller).admission.Lane(cost)
 	if ticket, ok := client.TryAcquire(cost); ok {
 		return ticket, nil
 	}
