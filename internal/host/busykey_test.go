@@ -22,6 +22,8 @@ func TestMemcachedEditsOfBusyKey(t *testing.T) {
 		w := startWard(t, 3, func(cfg *Config) {
 			cfg.Memcached, cfg.MemcachedTimeout = ShiftPort(cfg.Listen, 4), DefaultConfig().MemcachedTimeout
 		})
+		// A new owner with new replicas can refuse increments for a moment, because a retry could have overtaken them.
+		time.Sleep(2 * node.DefaultConfig().MaxClockAhead)
 		put(t, w.servers[0].cfg.Listen, "k", "0")
 		var added atomic.Int64
 		var clients sync.WaitGroup
