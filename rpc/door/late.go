@@ -29,6 +29,7 @@ type lateInput struct {
 	// Offsets in the connection's input.
 	consumed int64
 	shown    int64 // the end of the latest run's input
+	end      int64 // of current; under TLS, endOf cannot tell that once a later pause has been noted
 }
 
 // mayBeLate reports whether input that has been read before now may be part of a backlog. It does not block.
@@ -78,7 +79,7 @@ func (c *conn) takeBacklog() {
 		return
 	}
 	b := *noted
-	if l.current != nil && c.endOf(l.current) > l.consumed { // some of the input is from an earlier pause
+	if l.current != nil && l.end > l.consumed { // some of the input is from an earlier pause
 		b.first = l.current.first
 	}
 	l.current = &b
@@ -90,7 +91,8 @@ func (c *conn) sizeLateRun() {
 	if b == nil {
 		return
 	}
-	left, need := c.endOf(b)-l.consumed, int64(max(c.need, 1))
+	l.end = c.endOf(b)
+	left, need := l.end-l.consumed, int64(max(c.need, 1))
 	peer := rawio.PeerOf(c.descriptor())
 	switch {
 	case left < need && l.begun && peer.Reset: // what follows has waited in the client's closed socket
