@@ -129,7 +129,7 @@ func (q *callQueue) add(m *opMessage, calls []*wire.OpCall, entered entry) {
 	now := time.Now()
 	q.mu.Lock()
 	if !q.firsts.draining {
-		if ticket, ok := q.admission.TryAcquire(costOfCalls(calls)); ok {
+		if ticket, ok := q.laneOf(calls).TryAcquire(costOfCalls(calls)); ok {
 			q.mu.Unlock()
 			q.startAdmitted(waitingCalls{m, calls, entered, now}, ticket)
 			return
@@ -151,6 +151,11 @@ func (q *callQueue) add(m *opMessage, calls []*wire.OpCall, entered entry) {
 	q.enqueue(&q.retries, waitingCalls{m, retries, entered, now})
 	q.mu.Unlock()
 	q.replies.post(invalid...)
+}
+
+// laneOf returns the client for calls that start together. A large value has a message of its own.
+func (q *callQueue) laneOf(calls []*wire.OpCall) *load.Client {
+	return q.admission.Lane(costOf(&calls[0].Op))
 }
 
 // enqueue adds calls to a lane. The caller holds mu.
@@ -207,7 +212,7 @@ func (q *callQueue) admitSome(w waitingCalls) (n int) {
 		q.refuse(w.calls[:n], w.entered)
 		return n
 	}
-	ticket, err := q.admission.Await(q.ctx, costOfCalls(w.calls[:1]), costOfCalls(w.calls), patience(0))
+	ticket, err := q.laneOf(w.calls).Await(q.ctx, costOfCalls(w.calls[:1]), costOfCalls(w.calls), patience(0))
 	if err != nil {
 		q.refuse(w.calls[:1], w.entered)
 		return 1
