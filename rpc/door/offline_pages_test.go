@@ -9,6 +9,7 @@ import (
 
 	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/internal/testutil/raced"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
 )
@@ -26,7 +27,7 @@ func (r *freeCounter) Hello(context.Context) (node.Hello, error) {
 
 // The frontends of a peer still free the blocks of chunked values, but not the pages of collections.
 func TestPeerLeavesPagesToOwners(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
 		accept := func(ops []node.Op) []node.Answer { return make([]node.Answer, len(ops)) }
 		list, _ := collection.Open(node.List, []byte("k"), nil, accept, collection.SizesFor(16<<10))
 		list.Insert(0, [][]byte{make([]byte, 9000), make([]byte, 9000), make([]byte, 9000)})

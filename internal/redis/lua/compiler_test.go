@@ -14,6 +14,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 	"github.com/yuin/gopher-lua/ast"
 	"github.com/yuin/gopher-lua/parse"
+
+	"github.com/chordkv/chord/internal/testutil/raced"
 )
 
 // functions returns a script that defines n functions and returns id.
@@ -155,7 +157,7 @@ func TestRunReservesLargeCode(t *testing.T) {
 
 // While long scripts fill their lane, every way of compiling another one waits, and a short script does not.
 func TestCompilationsTakeTurns(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
 		s := New()
 		long := func(id int) []byte { return fmt.Appendf(bytes.Repeat([]byte(" "), shortSource), "return %d", id) }
 		dropped, err := s.Load(long(1))
