@@ -54,17 +54,28 @@ func (s *Server) Watch(ctx context.Context, key []byte, after kv.Version, send f
 func (s *Server) current(ctx context.Context, get kv.Op, w *watch.Watch, after kv.Version) (r kv.Result, err error) {
 	record, ok := w.Acknowledged()
 	if !ok || !record.Version.Newer(after) || s.replica.Lapsed(record).Tombstone != record.Tombstone {
-		return s.Serve(ctx, get)
+		return s.serveApart(ctx, get)
 	}
 	keyRange := s.owner.Owning(record.Place, &get)
 	if keyRange == nil {
-		return s.Serve(ctx, get)
+		return s.serveApart(ctx, get)
 	}
 	r.Show(s.Runtime.Now(), &record, false)
 	r.Owner = keyRange.Node.Self
 	r.Arc = keyRange.Arc
 	r.Acks = len(keyRange.Group)/2 + 1
 	return r, nil
+}
+
+// serveApart is Serve on another task. A read would double the stack of the watch's own task, which is most of the
+// memory of an idle watch.
+func (s *Server) serveApart(ctx context.Context, get kv.Op) (r kv.Result, err error) {
+	read := func(int) error {
+		r, err = s.Serve(ctx, get)
+		return nil
+	}
+	s.Runtime.Gather(1, read, func() bool { return false }, func(int, error) bool { return true })
+	return r, err
 }
 
 // awaitChange waits until a record is stored under a watched key, or until this server's neighbors change, which may
