@@ -5,6 +5,8 @@ import (
 	"context"
 	"encoding/binary"
 	"io"
+	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -22,11 +24,12 @@ import (
 
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
+	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
 )
 
 // The server of these tests has memory for four values of plainValue in each direction. A stream's flow-control window
-// is 224 KiB, and the server buffers 128 windows.
+// is 224 KiB, and the server buffers 512 windows.
 const plainValue = 256 << 10
 
 func servePlain(t *testing.T, proc *stub) (addr string, count *rpc.Metrics) {
@@ -155,10 +158,10 @@ func TestPlainRequestsAreRefusedUnread(t *testing.T) {
 		{"oversized put", chordv1.KVService_Put_FullMethodName, 1, 2 << 20, 1, "3"},
 		{"oversized watch", chordv1.KVService_Watch_FullMethodName, 1, 1 << 20, 1, "3"},
 		{"oversized message", chordv1.KVService_Batch_FullMethodName, 1, 1 << 30, 1, "8"},
-		// A connection has 96 windows, and the two large requests that it may send need none.
-		{"many puts", chordv1.KVService_Put_FullMethodName, 120, 224 << 10, 24, "8"},
-		{"many batches", chordv1.KVService_Batch_FullMethodName, 120, plainValue, 22, "8"},
-		{"many lookups", chordv1.RingService_Route_FullMethodName, 120, plainValue, 22, "8"},
+		// A connection has 480 windows, and the two large requests that it may send need none.
+		{"many puts", chordv1.KVService_Put_FullMethodName, 504, 224 << 10, 24, "8"},
+		{"many batches", chordv1.KVService_Batch_FullMethodName, 504, plainValue, 22, "8"},
+		{"many lookups", chordv1.RingService_Route_FullMethodName, 504, plainValue, 22, "8"},
 	} {
 		runBubble(t, test.name, func(t *testing.T) {
 			addr, _ := servePlain(t, &stub{})
@@ -181,9 +184,9 @@ func TestStalledUploads(t *testing.T) {
 				t.Errorf("put of %d bytes: %v", size, err)
 			}
 		}
-		one := announce(t, addr, chordv1.KVService_Put_FullMethodName, 20, plainValue)
+		one := announce(t, addr, chordv1.KVService_Put_FullMethodName, 150, plainValue)
 		put(plainValue, time.Millisecond)
-		other := announce(t, addr, chordv1.KVService_Put_FullMethodName, 20, plainValue)
+		other := announce(t, addr, chordv1.KVService_Put_FullMethodName, 150, plainValue)
 		put(100<<10, time.Millisecond)
 		disconnected := func() bool {
 			synctest.Wait()
@@ -199,6 +202,121 @@ func TestStalledUploads(t *testing.T) {
 		if !disconnected() {
 			t.Error("no client was disconnected")
 		}
+	})
+}
+
+// thinLink is a connection that sends rate bytes in each second.
+type thinLink struct {
+	net.Conn
+	rate int
+}
+
+func (c thinLink) Write(b []byte) (n int, err error) {
+	for part := range slices.Chunk(b, c.rate) {
+		time.Sleep(time.Duration(len(part)) * time.Second / time.Duration(c.rate))
+		written, err := c.Conn.Write(part)
+		if n += written; err != nil {
+			return n, err
+		}
+	}
+	return n, nil
+}
+
+// upload starts a put of plainValue over a thin link. The put must succeed.
+func upload(t *testing.T, all *sync.WaitGroup, addr string, rate int) {
+	t.Helper()
+	conn, err := rpc.NewConn(addr, grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
+		conn, err := dialRaw(ctx, addr)
+		return thinLink{conn, rate}, err
+	}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	all.Go(func() {
+		defer conn.Close()
+		if _, err := chordv1.NewKVServiceClient(conn).Put(t.Context(), &chordv1.PutRequest{Key: key(1), Value: make([]byte, plainValue)}); err != nil {
+			t.Errorf("slow upload: %v", err)
+		}
+	})
+}
+
+// A burst is queued as long as it fits in half of the memory.
+func TestPlainBurstsWait(t *testing.T) {
+	for _, test := range []struct {
+		name, method       string
+		conns, calls, size int
+	}{
+		{"small puts", chordv1.KVService_Put_FullMethodName, 1, 1000, 40 << 10},
+		{"larger puts", chordv1.KVService_Put_FullMethodName, 1, 500, 200 << 10},
+		{"batches", chordv1.KVService_Batch_FullMethodName, 4, 50, 250 << 10},
+	} {
+		runBubble(t, test.name, func(t *testing.T) {
+			addr, _ := servePlain(t, &stub{})
+			for range test.conns {
+				if statuses, closed := announce(t, addr, test.method, test.calls, test.size)(); len(statuses) > 0 || closed {
+					t.Errorf("%d calls were refused; disconnected: %v", len(statuses), closed)
+				}
+			}
+		})
+	}
+}
+
+// A Batch stream that has carried calls continues while new calls are refused.
+func TestOpenBatchOutlastsFullBuffers(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		addr, _ := servePlain(t, &stub{})
+		kv := chordv1.NewKVServiceClient(dialPlain(t, addr))
+		stream, err := kv.Batch(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		put := &chordv1.PutRequest{Key: key(1), Value: make([]byte, 200<<10)}
+		send := func(seq uint64) {
+			t.Helper()
+			_ = stream.Send(&chordv1.OpBatch{Calls: []*chordv1.OpCall{{Seq: seq, Op: &chordv1.OpCall_Put{Put: put}}}}) // Recv reports a failure
+			if m, err := stream.Recv(); err != nil || m.GetReplies()[0].GetPut() == nil {
+				t.Fatalf("put %d: got %v and %v", seq, m, err)
+			}
+		}
+		send(1)
+		for _, calls := range []int{480, 30, 1, 1} {
+			announce(t, addr, chordv1.KVService_Put_FullMethodName, calls, 200<<10+calls*50)
+		}
+		announce(t, addr, chordv1.KVService_Put_FullMethodName, 40, 20<<10)
+		if _, err := kv.Put(t.Context(), put); status.Code(err) != codes.ResourceExhausted {
+			t.Errorf("a new call: got %v, want a refusal", err)
+		}
+		send(2)
+	})
+}
+
+// Slow uploads give up the memory for large values, which the Go clients share.
+func TestSlowUploadsMakeWay(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		addr, _ := servePlain(t, &stub{})
+		var slow sync.WaitGroup
+		defer slow.Wait()
+		for range 6 {
+			upload(t, &slow, addr, 24<<10)
+		}
+		time.Sleep(3 * time.Second)
+		fast := chordv1.NewKVServiceClient(dialPlain(t, addr))
+		if _, err := fast.Put(within(t, time.Millisecond), &chordv1.PutRequest{Key: key(1), Value: make([]byte, plainValue)}); err != nil {
+			t.Errorf("fast put: %v", err)
+		}
+	})
+}
+
+// An upload that makes progress is not disconnected, even while others wait for its memory.
+func TestThinLinksStayConnected(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		addr, _ := servePlain(t, &stub{})
+		announce(t, addr, chordv1.KVService_Put_FullMethodName, 300, 224<<10) // leaves no room for slow uploads
+		var slow sync.WaitGroup
+		for range 5 {
+			upload(t, &slow, addr, 6<<10)
+		}
+		slow.Wait()
 	})
 }
 
@@ -343,5 +461,48 @@ func TestTransactionsCountTheirOperations(t *testing.T) {
 			})
 		}
 		both.Wait()
+	})
+}
+
+// Large transactions take turns at their owner, whether other servers forward them or its own clients send them.
+func TestTransactionsWaitAtTheOwner(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		var running, ran atomic.Int32
+		run := func(context.Context, node.Op) (node.Result, error) {
+			defer running.Add(-1)
+			if n := running.Add(1); n > 1 {
+				t.Errorf("%d transactions run at once", n)
+			}
+			time.Sleep(time.Second)
+			ran.Add(1)
+			return node.Result{}, nil
+		}
+		local := newLocal(1, "127.0.0.1:7400")
+		local.Config.MaxValueBytes = 16 << 20
+		serveAs(t, listen(t, local.Addr), local, &stub{do: run, serve: run, lookup: func(_ node.Style, id ring.ID) (found node.Lookup, _ error) {
+			found.ID, found.Owner.Self.Addr = id, local.Addr
+			return found, nil
+		}}, rpc.ServerOptions{MaxLoad: 7 << 20})
+		txn, err := node.Txn([]node.Op{{Kind: node.OpPut, Key: []byte("{t}"), Value: []byte("v")}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		txn.Value = bytes.Repeat(txn.Value, 7<<20/40/8+1)
+		var all sync.WaitGroup
+		for range 2 {
+			peers := newPeers(t)
+			all.Go(func() {
+				if _, err := peers.Do(within(t, 10*time.Second), ring.Ref{Addr: local.Addr}, txn); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		m := &chordv1.ChangeRequest{Key: txn.Key, Value: txn.Value, Kind: chordv1.ChangeKind_CHANGE_KIND_SEVERAL}
+		if _, err := chordv1.NewKVServiceClient(dialPlain(t, local.Addr)).Change(t.Context(), m); err != nil {
+			t.Error(err)
+		}
+		if all.Wait(); ran.Load() != 3 {
+			t.Errorf("%d transactions have run, want 3", ran.Load())
+		}
 	})
 }

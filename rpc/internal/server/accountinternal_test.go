@@ -155,11 +155,58 @@ func TestWatchesOfAClient(t *testing.T) {
 	}
 }
 
-// A watch beyond the server's limit is refused immediately.
+// A watch beyond the server's limit is refused immediately. The limit follows from the memory.
 func TestTooManyServedWatches(t *testing.T) {
-	s := NewServer(&self.Local{Config: node.DefaultConfig()}, nil, ServerOptions{})
-	s.watches.Store(maxServedWatches)
-	if err := s.watch(nil, nil); !errors.Is(err, node.ErrTooManyWatches) {
-		t.Errorf("got %v, want that there are too many", err)
+	for memory, want := range map[int]int{256 << 20: 12_072, 1 << 30: maxServedWatches, 0: maxServedWatches} {
+		s := NewServer(&self.Local{Config: node.DefaultConfig()}, nil, ServerOptions{MaxLoad: memory / 32})
+		for i := range want {
+			if err := s.watches.open(); err != nil {
+				t.Fatalf("watch %d with %d MiB: %v", i, memory>>20, err)
+			}
+		}
+		if err := s.watch(nil, nil); !errors.Is(err, node.ErrTooManyWatches) {
+			t.Errorf("with %d MiB: got %v, want that there are too many", memory>>20, err)
+		}
+	}
+}
+
+// Forwarded watches count for their memory, and one account leaves half of them to the others.
+func TestForwardedWatchesAreShared(t *testing.T) {
+	for _, test := range []struct{ load, each, local int }{{8 << 20, 1509, 6036}, {maxLoad, 5000, 40_000}} {
+		l := newWatchLimits(int64(test.load))
+		var end func()
+		fill := func(by *access.Grant) (n int) {
+			for ; l.open() == nil; n++ {
+				ended, err := l.forward(by)
+				if err != nil {
+					l.close()
+					break
+				}
+				end = ended
+			}
+			return n
+		}
+		named := func(name string) *access.Grant {
+			return &access.Grant{Role: access.Client, Name: name, All: access.ReadAll}
+		}
+		if web, shop, third := fill(named("web")), fill(named("shop")), fill(named("third")); web != test.each || shop != test.each || third != 0 {
+			t.Errorf("three accounts have %d, %d and %d forwarded watches, want %d for the first two", web, shop, third, test.each)
+		}
+		end()
+		l.close()
+		if n := fill(named("shop")); n != 1 {
+			t.Errorf("after one has ended, there is room for %d", n)
+		}
+		local := 0
+		for l.open() == nil {
+			local++
+		}
+		if local != test.local {
+			t.Errorf("there is room for %d other watches, want %d", local, test.local)
+		}
+		l = newWatchLimits(int64(test.load))
+		if n := fill(&gate.Anybody); n != 2*test.each {
+			t.Errorf("the clients of a plaintext ring have %d forwarded watches, want %d", n, 2*test.each)
+		}
 	}
 }

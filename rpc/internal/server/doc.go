@@ -24,9 +24,10 @@
 //   - kv_admission.go makes the operations of clients wait while the server is overloaded.
 //   - window.go limits the calls in flight per stream, account.go per client, and requestbytes.go for all. unread.go
 //     limits unread responses. transfer.go and largereplies.go limit large programs and their replies.
-//   - plainrequests.go and plainreplies.go charge the messages of plain gRPC clients before they take memory, and
-//     plainmemory.go keeps a stalled client from blocking the others.
+//   - plainrequests.go and plainreplies.go charge the messages of plain gRPC clients before they take memory.
+//     plaincharges.go has the budgets for requests, and plainmemory.go keeps a stalled client from blocking the others.
 //   - kv_txn.go limits the operations in the transactions of clients.
 //   - kv_watch.go serves the watch of a key, and forwards it if the client does not find the owner itself.
+//     watchlimits.go limits the number of watches.
 //   - list.go lists keys for scans, revocations.go keeps the revocation list, and activity.go feeds chord top.
 package server

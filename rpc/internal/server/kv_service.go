@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"google.golang.org/grpc"
@@ -37,8 +36,8 @@ func (s *Server) execute(ctx context.Context, by *access.Grant, op node.Op, valu
 	if len(valueKey) == 0 && readsPage(by, &op) {
 		return s.readPage(ctx, by, op)
 	}
-	if gate.IsClient(by) && hasManyParts(&op) {
-		release, err := s.holdParts(ctx, &op)
+	if hasManyParts(&op) {
+		release, err := s.holdParts(ctx, &op, direct)
 		if err != nil {
 			return node.Result{}, err
 		}
@@ -179,11 +178,10 @@ func (k kvService) WatchPrefix(m *chordv1.WatchPrefixRequest, stream chordv1.KVS
 
 // watch runs a stream until the caller ends it, run returns, or the server stops.
 func (s *Server) watch(stream grpc.ServerStream, run func(ctx context.Context, p Processor) error) error {
-	open := s.watches.Add(1)
-	defer s.watches.Add(-1)
-	if open > maxServedWatches {
-		return fmt.Errorf("%w: this server already has %d open watches", node.ErrTooManyWatches, maxServedWatches)
+	if err := s.watches.open(); err != nil {
+		return err
 	}
+	defer s.watches.close()
 	p, err := s.process()
 	if err != nil {
 		return err
@@ -196,13 +194,7 @@ func (s *Server) watch(stream grpc.ServerStream, run func(ctx context.Context, p
 	}
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()
-	go func() {
-		select {
-		case <-s.stopping:
-			cancel()
-		case <-ctx.Done():
-		}
-	}()
+	defer context.AfterFunc(s.running, cancel)()
 	err = run(ctx, p)
 	if ctx.Err() != nil && stream.Context().Err() == nil {
 		return node.ErrNotReady // the server is stopping

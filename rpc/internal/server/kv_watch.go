@@ -119,6 +119,11 @@ func (w *keyWatch) run(ctx context.Context, p Processor) error {
 		case errors.Is(err, node.ErrKeysClosed):
 			return err
 		default: // another server owns the key, or may be taking it over
+			end, err := w.s.watches.forward(w.s.gate.Caller(ctx))
+			if err != nil {
+				return err
+			}
+			defer end() // this case is reached only once
 			forwarded = true
 		}
 	}

@@ -65,16 +65,18 @@ func (l largeShare) release(bytes int) {
 }
 
 const (
-	// A connection has stalled if it moves fewer than stallBytes in stallTime, which is about the rate of transitBytes.
+	// A connection has stalled if it moves fewer than stallBytes in stallTime. Pings alone stay below that.
 	stallTime  = 4 * time.Second
-	stallBytes = 128 << 10
+	stallBytes = 1 << 10
+	// minMessageRate, in bytes per second, exposes a message that has stalled on a connection with other traffic.
+	minMessageRate = 2 << 10
 	// stallTick is the interval of the checks. They are counted, so that a pause of the server is not held against a client.
 	stallTick = time.Second
 )
 
 // disconnectIfStalled guards the memory that a message of a plain client holds, until stop is called. While scarce
 // reports that others need that memory, it closes the connection of ctx if that has stalled for the time patience, or
-// if the message has taken more than transitTimeout for each transitBytes. Ending only the RPC would not free a
+// if the message has taken transitTimeout longer than minMessageRate allows. Ending only the RPC would not free a
 // response that gRPC has queued.
 //
 // It does not guard in-process connections, or those of a server with custom credentials.
@@ -88,7 +90,7 @@ func disconnectIfStalled(ctx context.Context, bytes int, patience time.Duration,
 		timer       *time.Timer // nil once stopped
 		held, quiet time.Duration
 	)
-	longest, moved := transitTimeout*time.Duration(1+bytes/transitBytes), conn.Moved()
+	longest, moved := transitTimeout+time.Duration(bytes/minMessageRate)*time.Second, conn.Moved()
 	mu.Lock()
 	defer mu.Unlock()
 	timer = time.AfterFunc(stallTick, func() {

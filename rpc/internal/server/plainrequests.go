@@ -7,7 +7,6 @@ import (
 	"io"
 	"slices"
 	"sync"
-	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -22,12 +21,7 @@ import (
 )
 
 // gRPC reads a whole message before any interceptor sees it. The server therefore reads the requests itself, and
-// charges a client for the length that precedes each message:
-//
-//   - A message of up to smallRequest bytes is read at once, and never waits for larger ones.
-//   - A message that fits in the stream's flow-control window arrives whether the server reads it or not. It counts
-//     against requestBuffers, and is refused if those are full.
-//   - A longer message waits unread for largeValues.fromClients. Its window counts against requestBuffers meanwhile.
+// charges a client for the length that precedes each message. plaincharges.go has the budgets.
 
 const (
 	// smallRequest is about the memory that gRPC needs for an RPC anyway.
@@ -80,8 +74,15 @@ func (s *Server) chargeUnary(method string, handler grpc.MethodHandler) grpc.Met
 		}
 		r := &requestReader{s: s, ctx: ctx, transport: t, method: method, single: true}
 		defer r.releaseLast()
+		refusal := r.begin()
+		if r.charge != nil {
+			ctx = context.WithValue(ctx, chargeKey{}, r.charge)
+		}
 		return handler(service, ctx, func(m any) error {
-			err := r.read(m)
+			err := refusal
+			if err == nil {
+				err = r.read(m)
+			}
 			if err != nil { // the interceptor will not run
 				err = wire.OwnStatus(err)
 				s.count.Request(method, status.Code(err))
@@ -101,7 +102,10 @@ type chargedStream struct {
 func (c chargedStream) RecvMsg(m any) error {
 	r := c.requests
 	r.releaseLast()
-	err := r.read(m)
+	err := r.begin()
+	if err == nil {
+		err = r.read(m)
+	}
 	if r.single || err != nil {
 		r.releaseLast()
 	}
@@ -109,7 +113,7 @@ func (c chargedStream) RecvMsg(m any) error {
 		return err
 	}
 	// A handler stops reading if its client does not read the responses. It may also return without reading again.
-	free, stop := r.release, disconnectIfStalled(r.ctx, r.size, transitTimeout, r.scarce)
+	free, stop := r.release, disconnectIfStalled(r.ctx, r.size, transitTimeout, r.charge.scarce)
 	release := sync.OnceFunc(func() {
 		stop()
 		free()
@@ -130,32 +134,56 @@ type requestReader struct {
 	method    string
 	single    bool // the method takes exactly one request
 	prefix    [prefixBytes]byte
+	started   bool // a request has been decoded
 
-	// These fields describe the latest request. The functions are nil unless it is charged.
+	// These fields describe the latest request.
 	size    int
-	release func()
-	scarce  func() bool // reports whether others need its memory
+	charge  *requestCharge // nil unless the request is charged
+	release func()         // likewise
 }
 
 func (r *requestReader) releaseLast() {
 	if r.release != nil {
 		r.release()
-		r.release = nil
+		r.charge, r.release = nil, nil
 	}
 }
 
-// read decodes the next request into m. At the end of a stream of requests, it returns io.EOF.
-func (r *requestReader) read(m any) error {
+// begin waits until the next request has the memory to be read. At the end of a stream of requests, it returns io.EOF.
+func (r *requestReader) begin() error {
 	if err := r.readPrefix(); err != nil {
 		return err
 	}
-	if r.size > smallRequest && gate.IsClient(r.s.gate.Caller(r.ctx)) {
-		if err := r.charge(); err != nil {
-			return err
-		}
-		defer disconnectIfStalled(r.ctx, r.size, stallTime, r.scarce)()
+	if r.size <= smallRequest || !gate.IsClient(r.s.gate.Caller(r.ctx)) {
+		return nil
 	}
-	parts, err := r.transport.Read(r.size)
+	if limit := r.s.requestLimit(r.method); r.size > limit {
+		return wire.Invalid(wire.BadField("request", "the message has %d bytes, but the limits for keys and values allow only %d", r.size, limit))
+	}
+	ceiling := newCallCeiling
+	if r.started {
+		ceiling = openStreamCeiling
+	}
+	charge, err := r.s.chargeRequest(r.ctx, r.size, ceiling)
+	if err != nil {
+		return err
+	}
+	r.charge, r.release = charge, charge.release
+	return nil
+}
+
+// receive waits for the bytes of the request that has begun.
+func (r *requestReader) receive() (mem.BufferSlice, error) {
+	if r.charge != nil {
+		defer disconnectIfStalled(r.ctx, r.size, stallTime, r.charge.scarce)()
+		defer r.charge.yieldIfSlow()()
+	}
+	return r.transport.Read(r.size)
+}
+
+// read decodes the request that has begun into m.
+func (r *requestReader) read(m any) error {
+	parts, err := r.receive()
 	if err != nil {
 		return r.broken(err)
 	}
@@ -167,6 +195,7 @@ func (r *requestReader) read(m any) error {
 	if err != nil {
 		return r.fail(codes.Internal, "grpc: failed to unmarshal the received message: %v", err)
 	}
+	r.started = true
 	if !r.single {
 		return nil
 	}
@@ -215,30 +244,6 @@ func (r *requestReader) broken(err error) error {
 	return r.fail(codes.Internal, "read the request: %v", err)
 }
 
-// charge takes the memory for the request whose prefix has been read.
-func (r *requestReader) charge() error {
-	if limit := r.s.requestLimit(r.method); r.size > limit {
-		return wire.Invalid(wire.BadField("request", "the message has %d bytes, but the limits for keys and values allow only %d", r.size, limit))
-	}
-	c, buffers, size := callerOf(r.ctx), r.s.buffers, r.size
-	buffered := min(size, buffers.window)
-	reserved := buffers.reserve(&c.buffered, buffered)
-	if !reserved {
-		r.s.admission.NoteRefused(1)
-		return wire.ErrOverloaded
-	}
-	if size == buffered {
-		r.release, r.scarce = func() { buffers.release(&c.buffered, size) }, buffers.scarce
-		return nil
-	}
-	defer buffers.release(&c.buffered, buffered)
-	if err := c.requests.acquire(r.ctx, size); err != nil {
-		return err
-	}
-	r.release, r.scarce = func() { c.requests.release(size) }, c.requests.all.scarce
-	return nil
-}
-
 // requestLimit returns the size above which a request of a method cannot pass checkSize.
 func (s *Server) requestLimit(method string) int {
 	const keyAndFields = wire.MaxWireKey + smallRequest
@@ -251,46 +256,4 @@ func (s *Server) requestLimit(method string) int {
 		return keyAndFields + limits.Shared(step).Value
 	}
 	return s.maxMessage
-}
-
-// requestBuffers limits the bytes that clients can send without the server's consent, which is one flow-control window
-// for each RPC. Waiting would not free those bytes, so a request that does not fit is refused.
-type requestBuffers struct {
-	window int // of a stream
-	limit  int64
-
-	mu      sync.Mutex
-	bytes   int64
-	refused time.Time // of the latest request
-}
-
-// buffersPerLoad is the size of requestBuffers relative to ServerOptions.MaxLoad. It is enough for 128 windows.
-const buffersPerLoad = 4
-
-// reserve adds bytes to those that a connection holds, if they fit. A connection may have three quarters of what the
-// others have left.
-func (b *requestBuffers) reserve(held *int64, bytes int) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if others := b.bytes - *held; *held+int64(bytes) > (b.limit-others)/4*3 {
-		b.refused = time.Now()
-		return false
-	}
-	*held += int64(bytes)
-	b.bytes += int64(bytes)
-	return true
-}
-
-func (b *requestBuffers) release(held *int64, bytes int) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	*held -= int64(bytes)
-	b.bytes -= int64(bytes)
-}
-
-// scarce reports whether a request has just been refused.
-func (b *requestBuffers) scarce() bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return time.Since(b.refused) <= stallTick
 }
