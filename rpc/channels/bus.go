@@ -85,7 +85,8 @@ type Bus struct {
 	leaving bool // see leave
 
 	// See gaps.go and witness.go.
-	published *wants            // the numbers of all messages that were published here, or that a witness reports in their place; may be nil
+	published *wants            // the numbers of all messages that were published here; may be nil
+	orphaned  *wants            // the numbers that were announced here by processes that have restarted or are forgotten; may be nil
 	witnessed map[string]*wants // the numbers that a witness has acknowledged, by target
 	confirmed map[uint32]bool   // the wanted numbers for which a client has a confirmation
 	gaps      *wants            // numbers whose subscribers are about to be disconnected; may be nil
@@ -233,6 +234,7 @@ func (b *Bus) peerAt(addr string) *peer {
 func (b *Bus) openSession(p *peer) {
 	b.turn++
 	p.session, p.skipped = b.turn, b.published.clone()
+	b.passOnAnnounced(p)
 }
 
 // forget gives up the processes that do not answer and that nobody knows any more who does. The caller holds the lock.

@@ -11,8 +11,9 @@
 //
 // The sender cannot report that it has crashed, or that it did not know of a subscription. Each server therefore keeps
 // track of the topics on which each peer has published, and of the subscriptions that the peer has not acknowledged
-// (gaps.go). A sender that cannot reach a server announces its topics through third servers (witness.go). All of these
-// sets hold hashes, so their size is bounded. See docs/decisions/0069-missed-messages.md.
+// (gaps.go). A sender also announces its topics to third servers, which inform the servers that it cannot reach or does
+// not know (witness.go). All of these sets hold hashes, so their size is bounded. See
+// docs/decisions/0069-missed-messages.md.
 //
 // Keyspace notifications are delivered like other messages. When a key is deleted or expires, the server that owns the
 // key publishes the notification, provided that some client in the ring has subscribed to keyspace notifications.

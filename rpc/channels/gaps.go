@@ -64,10 +64,11 @@ func (b *Bus) startOver(p *peer, process uint64) {
 		if p.down { // its clients have reconnected, and must not get old messages
 			p.reset()
 		}
+		b.orphan(p)
 		b.openSession(p)
 		clear(b.witnessed) // it may have been their target or their witness
 	}
-	p.previous, p.source = p.process, source{process: process}
+	p.previous, p.previousContact, p.source = p.process, p.contact, source{process: process}
 	p.turn, p.remoteSession, p.version = 0, 0, 0
 	clear(p.unsure)
 }
@@ -83,10 +84,15 @@ func (b *Bus) noticeAbsence() {
 		return
 	}
 	for _, p := range b.peers {
-		p.lost, p.failing, p.ask = false, time.Now(), true
-		b.doubtAll(p)
-		b.call(p)
+		b.demandAccount(p)
 	}
+}
+
+// demandAccount asks the peer which messages it has skipped. If it does not respond, all subscribers are disconnected.
+func (b *Bus) demandAccount(p *peer) {
+	p.lost, p.failing, p.ask = false, time.Now(), true
+	b.doubtAll(p)
+	b.call(p)
 }
 
 // doubtAll records that the peer may not know of any subscription here. Keyspace notifications that the peer has never
@@ -121,6 +127,20 @@ func (b *Bus) checkSkipped(p *peer, skipped []uint32) {
 			b.gaps = b.gaps.with(number)
 		}
 	}
+	if slices.Contains(skipped, everything) {
+		b.gaps = b.gaps.with(slices.Collect(maps.Keys(p.unsure))...)
+	}
+}
+
+// acknowledgeSkipped records that the peer has checked the skipped numbers of a request.
+func (p *peer) acknowledgeSkipped(q *chordv1.RelayRequest) {
+	switch {
+	case len(q.GetSkipped()) == 0 || q.GetSession() != p.session:
+	case p.inherited != nil: // the list was a mixture, so the next request repeats this server's part
+		p.inherited = nil
+	case !p.changed: // otherwise more may have been skipped
+		p.skipped = p.skipped.without(q.GetSkipped())
+	}
 }
 
 // resolve ends the doubts of a request whose subscriptions the peer has recorded.
@@ -148,9 +168,7 @@ func (b *Bus) lose(p *peer) {
 
 // remember keeps what is needed of a peer that is being forgotten, in case it was only cut off.
 func (b *Bus) remember(p *peer) {
-	for _, numbers := range p.announcements {
-		b.published = b.published.with(numbers.list()...) // the peer's next session reports them as skipped
-	}
+	b.orphan(p)
 	clear(b.witnessed)
 	if p.stopped || p.legacy {
 		return
@@ -164,12 +182,13 @@ func (b *Bus) remember(p *peer) {
 	b.forgotten[p.addr] = p.source
 }
 
-// notePublisher records that the peer has published on the topics.
-func (b *Bus) notePublisher(p *peer, topics burst) {
+// notePublisher records the numbers of the peer's messages. That includes messages without a receiver, because the peer
+// is not asked about a later subscription whose number is wanted already.
+func (b *Bus) notePublisher(p *peer, messages []*chordv1.Publication) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for t := range topics {
-		p.published = p.published.with(t.number())
+	for _, m := range messages {
+		p.published = p.published.with(numbersOf(&Message{Channel: m.GetChannel(), Shard: m.GetShard()})...)
 	}
 }
 

@@ -82,6 +82,13 @@ func TestPublisherCrashes(t *testing.T) {
 			c.partition("b")
 			return news
 		},
+		"isolated, after a message for another topic with the same number": func(c *cluster, a, b *server) audience {
+			a.subscribe(channels.Topic{Kind: channels.Pattern, Name: "news?"})
+			b.publishAll("news", "0")
+			news := subscribeAll(a, "news")
+			c.partition("b")
+			return news
+		},
 		"isolated before the subscription": func(c *cluster, a, _ *server) audience {
 			c.partition("b")
 			return subscribeAll(a, "news")
@@ -350,7 +357,7 @@ func TestUpgradeDisconnectsNobody(t *testing.T) {
 	})
 }
 
-// Witnesses cost nothing in a healthy ring. While a server is down, they cost one round trip for a channel's first message.
+// Witnesses cost calls only for a channel's first message, and they share the round trip of that message.
 func TestCostOfWitnesses(t *testing.T) {
 	inCluster(t, "", 8, func(c *cluster) {
 		costs := func(channel string, wantCalls int, wantTime time.Duration) {
@@ -366,8 +373,10 @@ func TestCostOfWitnesses(t *testing.T) {
 			})
 		}
 		subscribeAll(c.at("h"), "news")
+		costs("news", 1+3, 2*time.Millisecond)
 		costs("news", 1, 2*time.Millisecond)
 		time.Sleep(100 * time.Millisecond)
+		costs("unwanted", 3, 2*time.Millisecond)
 		costs("unwanted", 0, 0)
 		c.at("h").pause()
 		c.at("b").publishAll("news", "")

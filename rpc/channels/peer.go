@@ -30,11 +30,14 @@ type peer struct {
 	// Which messages may have been lost between the two servers; see gaps.go and witness.go.
 	source
 	previous               uint64           // its process before the latest restart; 0 if none is known
+	previousContact        time.Time        // of the latest successful call with that process
 	recheck                time.Time        // when to lose it again, if it is down then; see noteAnnounced
 	session, remoteSession uint64           // this server's and the peer's; see RelayRequest.Session
 	unsure                 map[uint32]bool  // numbers that were confirmed to clients here, although it may not have known of them
 	skipped                *wants           // numbers of messages that it was not sent, until it has acknowledged that; may be nil
 	announcements          map[route]*wants // that it has not acknowledged
+	announced              *wants           // numbers that its process has announced to this server as a witness; may be nil
+	inherited              *wants           // numbers that ended publishers may have skipped, until it has acknowledged them; may be nil
 	toldLeaving            bool             // it knows that this server is stopping
 
 	// What its clients want to hear.
@@ -129,7 +132,7 @@ func (b *Bus) request(p *peer) *chordv1.RelayRequest {
 		p.told = wants{}
 	}
 	q := &chordv1.RelayRequest{
-		Addr: b.setup.Addr, Process: b.process, Turn: b.turn, Ask: p.ask, Unaware: p.version == 0,
+		Addr: b.setup.Addr, Process: b.process, Turn: b.turn, Ask: p.ask, Unaware: p.version == 0 || !p.answered,
 		Wants:   &chordv1.Wants{Since: p.knows, Until: b.version, Changed: p.told.differences(&p.telling)},
 		Session: p.session, Unsure: slices.Collect(maps.Keys(p.unsure)), Skipped: p.skipped.common(&p.wants),
 		Announcements: p.pendingAnnouncements(), Leaving: b.leaving && len(p.posts) == 0,
@@ -137,6 +140,7 @@ func (b *Bus) request(p *peer) *chordv1.RelayRequest {
 	if q.Leaving { // the peer cannot ask later about subscriptions that are still unknown here
 		q.Skipped = p.skipped.list()
 	}
+	q.Skipped = append(q.Skipped, p.inherited.list()...)
 	p.fill(q)
 	p.ask, p.tell, p.changed = false, false, false
 	return q
@@ -164,17 +168,16 @@ func (b *Bus) settle(p *peer, q *chordv1.RelayRequest, answer *chordv1.RelayResp
 	b.identify(p, process, answer.GetSession())
 	b.acknowledgeAnnouncements(p, q.GetAnnouncements())
 	p.published = p.published.with(answer.GetPublished()...)
-	if len(q.GetSkipped()) > 0 && q.GetSession() == p.session && !p.changed { // otherwise more may have been skipped
-		p.skipped = p.skipped.without(q.GetSkipped())
-	}
-	p.down, p.pause, p.next = false, 0, time.Now().Add(greetEvery*time.Duration(max(manyProcesses, len(b.peers)))/manyProcesses)
+	p.acknowledgeSkipped(q)
+	p.down, p.pause = false, 0
 	p.told, p.knows = p.telling, q.GetWants().GetUntil()
 	if answer.GetUnaware() {
 		p.knows, p.tell = 0, true
 	} else {
 		b.resolve(p, q, answer)
 	}
-	if q.GetAsk() {
+	if q.GetAsk() { // other calls must not postpone the next question, or p.around would name a dead server forever
+		p.next = time.Now().Add(greetEvery * time.Duration(max(manyProcesses, len(b.peers))) / manyProcesses)
 		p.around = answer.GetAround()
 		b.meet(p.around)
 	}
@@ -199,6 +202,7 @@ func (b *Bus) leaveOut(p *peer) {
 	}
 	if !p.down {
 		p.failing = time.Now()
+		delete(b.witnessed, anyone) // it may have been the witness
 	}
 	p.tell, p.ask = false, !p.down // once more at once
 	p.down, p.knows = true, 0

@@ -14,20 +14,18 @@ type publishing struct {
 	over      chan struct{}
 	numbers   [][]uint32      // of each message
 	behind    map[string]bool // the addresses of the servers that may lack a message; see announceLate
+	urgent    bool            // the first witnesses have not responded, so every peer is asked
 }
 
 // leaveBehind records that a peer may lack a message when its publisher gets the reply.
 func (p *publishing) leaveBehind(other *peer) {
-	if !other.stopped && !other.legacy {
-		p.addTarget(other.addr)
+	if other.stopped || other.legacy {
+		return
 	}
-}
-
-func (p *publishing) addTarget(addr string) {
 	if p.behind == nil {
 		p.behind = make(map[string]bool)
 	}
-	p.behind[addr] = true
+	p.behind[other.addr] = true
 }
 
 // wait waits until all posts are answered, or until the deadline.
@@ -135,18 +133,19 @@ func (b *Bus) post(all *publishing, messages []*Message) {
 			b.call(p)
 		}
 	}
-	if len(b.forgotten) > 0 {
-		all.addTarget(unreachable)
+	if len(b.peers) > 0 {
+		b.announceToWitnesses(all) // now, so that the announcements share the round trip of the messages
 	}
 	if all.posts == 0 {
 		close(all.over)
 	}
 }
 
-// markSlowPeers records which peers have not acknowledged all of the messages yet. The caller holds the lock.
+// markSlowPeers records which peers have not acknowledged all of the messages yet, or have never responded. The caller
+// holds the lock.
 func (b *Bus) markSlowPeers(all *publishing) {
 	for _, p := range b.peers {
-		if slices.ContainsFunc(p.posts, func(waits *post) bool { return waits.of == all }) {
+		if !p.answered || slices.ContainsFunc(p.posts, func(waits *post) bool { return waits.of == all }) {
 			all.leaveBehind(p)
 		}
 	}

@@ -13,7 +13,8 @@ import (
 )
 
 // TestRandomFaults checks rule 54 in rings that go through a series of outages. In each outage, a server is paused or
-// the network is partitioned, clients subscribe and publish, and one server may crash or stop.
+// the network is partitioned, clients subscribe and publish, a server may join, and one server may crash or stop,
+// possibly for good. Between the outages, it checks that the ring neither disconnects needlessly nor keeps paying for them.
 func TestRandomFaults(t *testing.T) {
 	for seed := range uint64(testtier.Pick(10, 1000)) {
 		inCluster(t, fmt.Sprint("seed=", seed), 3+int(seed%3), func(c *cluster) {
@@ -23,6 +24,7 @@ func TestRandomFaults(t *testing.T) {
 			}
 			for i := 0; i < 3 && !c.t.Failed(); i++ {
 				r.outage()
+				r.calm()
 			}
 		})
 	}
@@ -36,6 +38,8 @@ type trial struct {
 
 	began            time.Time // of the latest outage
 	paused, isolated string    // addresses, or empty
+	side             []string  // one side of a partition that isolates no server, or nil
+	busy             []*server // they have published on many channels
 	clients          []subscription
 	messages         []acknowledged
 }
@@ -66,7 +70,12 @@ func (r *trial) outage() {
 	r.began = time.Now()
 	r.breakSomething()
 	longest := pick(r, time.Second, 5*time.Second, 40*time.Second)
-	r.work(10, longest)
+	r.work(5, longest)
+	established := slices.Clone(r.addrs)
+	if r.rand.IntN(2) == 0 {
+		r.join()
+	}
+	r.work(5, longest)
 	victim := r.at(pick(r, r.addrs...))
 	if n := len(r.messages); n > 0 && r.rand.IntN(2) == 0 {
 		victim = r.messages[n-1].by
@@ -79,18 +88,80 @@ func (r *trial) outage() {
 	time.Sleep(11*time.Second + detection)
 	r.check()
 	r.paused, r.isolated = "", ""
-	if short && quiet.clients[0].server.alive() {
+	// After a join, the topics of a server that ends may be unknown: it has not completed its first exchange, or the
+	// new server can only report that it has announced all topics.
+	joined := len(r.addrs) > len(established)
+	unknown := !victim.alive() && (!slices.Contains(established, victim.addr) || joined && slices.Contains(r.busy, victim))
+	if short && !unknown && quiet.clients[0].server.alive() {
 		quiet.areConnected()
 	}
+	r.side = nil
 	if !r.at(victim.addr).alive() {
-		r.start(victim.addr)
-		time.Sleep(2 * time.Second)
+		r.replace(victim)
 	}
 }
 
-func (r *trial) breakSomething() {
+// replace starts a server in place of one that has ended, at its address or at a new one.
+func (r *trial) replace(ended *server) {
+	if r.rand.IntN(2) == 0 {
+		r.logf("start %s", ended.addr)
+		r.start(ended.addr)
+	} else {
+		r.addrs = slices.DeleteFunc(r.addrs, func(addr string) bool { return addr == ended.addr })
+		r.join()
+	}
+	time.Sleep(2 * time.Second)
+}
+
+// join starts a server at a new address, on either side of a partition.
+func (r *trial) join() {
+	addr := string(rune('a' + len(r.servers)))
+	if r.side != nil && r.rand.IntN(2) == 0 {
+		r.side = append(slices.Clone(r.side), addr)
+		r.partition(r.side...)
+	}
+	r.logf("%s joins; the partition is %v", addr, r.side)
+	r.start(addr)
+	r.addrs = append(r.addrs, addr)
+}
+
+// calm lets one server publish in the healthy ring, and crashes another, which has never published on that channel.
+func (r *trial) calm() {
+	if r.rand.IntN(2) == 0 {
+		return
+	}
+	time.Sleep(75 * time.Second) // until the servers that are gone have been forgotten
+	order, name := r.shuffled(), fmt.Sprint("calm", len(r.messages), ".")
+	publisher, bystander := r.at(order[0]), r.at(order[1])
+	publisher.publishAll(name, "0")
+	if r.rand.IntN(2) == 0 {
+		r.logf("publish on many channels on %s", publisher.addr)
+		r.busy = append(r.busy, publisher)
+		publisher.publishMany("early", manyChannels)
+		began := time.Now()
+		publisher.publishMany(fmt.Sprint("late", len(r.messages)), 10)
+		// A few of the channels may have the number of a subscription, and then take a round trip of 2 ms.
+		if took := time.Since(began); took > 10*time.Millisecond {
+			r.t.Errorf("messages without subscribers waited %v for other servers", took)
+		}
+	}
+	listeners := audience{r.t, []*client{r.at(order[2]).subscribe(channels.Topic{Name: name})}}
+	publisher.publishAll(name, "1")
+	r.logf("crash %s", bystander.addr)
+	bystander.crash()
+	time.Sleep(detection)
+	listeners.areConnected("1")
+	r.replace(bystander)
+}
+
+func (r *trial) shuffled() []string {
 	order := slices.Clone(r.addrs)
 	r.rand.Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })
+	return order
+}
+
+func (r *trial) breakSomething() {
+	order := r.shuffled()
 	switch kind := r.rand.IntN(4); {
 	case kind == 0:
 		r.logf("pause %s", order[0])
@@ -101,7 +172,8 @@ func (r *trial) breakSomething() {
 		r.cutLink(order[0], order[1])
 	case kind == 2 && len(order) > 3:
 		r.logf("partition %v", order[:2])
-		r.partition(order[:2]...)
+		r.side = order[:2]
+		r.partition(r.side...)
 	default:
 		r.logf("isolate %s", order[0])
 		r.isolated = order[0]

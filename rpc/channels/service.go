@@ -37,6 +37,9 @@ func (b *Bus) Relay(_ context.Context, q *chordv1.RelayRequest) (*chordv1.RelayR
 	if q.GetAsk() {
 		answer.Around = b.around()
 	}
+	if q.GetAsk() && q.GetUnaware() { // the caller is new to this server
+		answer.Around = append(answer.Around, b.presumedUp()...)
+	}
 	b.reportGaps()
 	began, topics := time.Now(), make(burst)
 	defer b.here.endBurst(topics)
@@ -51,7 +54,7 @@ func (b *Bus) Relay(_ context.Context, q *chordv1.RelayRequest) (*chordv1.RelayR
 			b.unwanted(p, told)
 		}
 	}
-	b.notePublisher(p, topics)
+	b.notePublisher(p, q.GetPublications()[:len(answer.Receivers)])
 	p.last = relayed{process: q.GetProcess(), turn: q.GetTurn(), response: answer}
 	return answer, nil
 }
@@ -85,12 +88,13 @@ func (b *Bus) take(p *peer, q *chordv1.RelayRequest) (*chordv1.RelayResponse, er
 	p.turn, p.outdated, p.stopped = q.GetTurn(), !q.GetDivisible(), p.stopped || q.GetLeaving()
 	answer := &chordv1.RelayResponse{
 		Unaware: !p.hear(q.GetWants()), Process: b.process, Session: p.session,
-		Skipped: p.skipped.among(q.GetUnsure()), Published: b.published.among(q.GetWants().GetChanged()),
+		Skipped:   append(p.skipped.among(q.GetUnsure()), p.inherited.list()...),
+		Published: b.published.among(q.GetWants().GetChanged()),
 	}
 	b.gaps = b.gaps.with(q.GetMissed()...)
 	b.checkSkipped(p, q.GetSkipped())
 	for _, a := range q.GetAnnouncements() {
-		b.takeAnnouncement(a)
+		b.takeAnnouncement(p, a)
 	}
 	if p.down && !p.stopped { // it is there, after all
 		p.down, p.pause, p.ask = false, 0, true

@@ -5,9 +5,10 @@ import (
 )
 
 const (
-	numbers      = 1 << 16     // for channels, and as many for the beginnings of patterns
-	eventsNumber = 2 * numbers // for all that events of keys are told on
-	allNumbers   = eventsNumber + 1
+	numbers      = 1 << 16          // for channels, and as many for the beginnings of patterns
+	eventsNumber = 2 * numbers      // for all that events of keys are told on
+	everything   = eventsNumber + 1 // stands for all topics, in announcements and in lists of skipped numbers
+	allNumbers   = everything + 1
 )
 
 // wants says what the clients of a process want to hear: not by name, but by the numbers that channels have by their
@@ -60,6 +61,14 @@ func (w *wants) clone() *wants {
 
 // list returns the numbers of w, which may be nil.
 func (w *wants) list() []uint32 { return w.common(w) }
+
+// channels counts the numbers of channels in w, without those of patterns.
+func (w *wants) channels() (count int) {
+	for _, word := range w[:numbers/64] {
+		count += bits.OnesCount64(word)
+	}
+	return count
+}
 
 // common returns the numbers that both sets have. w may be nil.
 func (w *wants) common(other *wants) (list []uint32) {

@@ -2,6 +2,7 @@ package channels
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -12,13 +13,18 @@ import (
 // A server learns that a peer publishes on a topic from the peer's messages. If a message is acknowledged to its
 // publisher before it has arrived, that knowledge must survive a crash of the peer. The peer therefore first announces
 // the message's numbers to some other servers, its witnesses, which forward them.
+//
+// A publisher cannot tell whether a partition hides servers that it has forgotten or has never met. It therefore also
+// announces each number once for anyone, and the witnesses pass that on to the servers that they meet later.
 
 const (
 	maxWitnesses = 3
 	// witnessTime is the part of prompt that is reserved for the witnesses.
 	witnessTime = 300 * time.Millisecond
-	// unreachable is the target of announcements for the servers that the publisher has forgotten.
-	unreachable = ""
+	// anyone is the target of announcements for the servers that the publisher does not know.
+	anyone = ""
+	// maxAnnounced is how many channels a server announces for anyone. It then announces everything, which ends the cost.
+	maxAnnounced = 32
 )
 
 // route identifies announcements that can be merged.
@@ -35,38 +41,55 @@ func routeOf(a *chordv1.Announcement) route {
 // announceLate waits until a witness knows the numbers of messages that some servers may not get in time. It gives up
 // after witnessTime, or if no witness responds. The caller holds the lock.
 func (b *Bus) announceLate(all *publishing) {
-	if len(b.unwitnessed(all)) == 0 {
+	if len(b.peers) == 0 || b.announceToWitnesses(all) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(b.life, witnessTime)
-	defer cancel()
-	b.await(ctx, func() bool {
-		missing, witnesses := b.unwitnessed(all), b.witnesses(all)
-		for _, w := range witnesses { // a witness that has failed meanwhile is replaced
-			for target, numbers := range missing {
-				b.queueAnnouncement(w, route{b.setup.Addr, b.process, target}, numbers)
-			}
-		}
-		return len(missing) == 0 || len(witnesses) == 0
-	})
+	if !b.awaitWitness(all) {
+		all.urgent = true // a partition that has not been noticed yet may hide all of the first witnesses
+		b.awaitWitness(all)
+	}
 }
 
-// unwitnessed returns the numbers that still have to be announced, by target. They are not limited to the target's
+// awaitWitness waits for half of witnessTime, and replaces witnesses that fail meanwhile. It returns false on a timeout.
+func (b *Bus) awaitWitness(all *publishing) (done bool) {
+	ctx, cancel := context.WithTimeout(b.life, witnessTime/2)
+	defer cancel()
+	return b.await(ctx, func() bool { return b.announceToWitnesses(all) })
+}
+
+// announceToWitnesses queues the announcements that no witness has acknowledged yet. It returns true if there is
+// nothing to wait for.
+func (b *Bus) announceToWitnesses(all *publishing) (done bool) {
+	done = true
+	for _, target := range append(slices.Collect(maps.Keys(all.behind)), anyone) {
+		missing := b.unwitnessed(all, target)
+		if len(missing) == 0 {
+			continue
+		}
+		for _, w := range b.witnesses(all) {
+			b.queueAnnouncement(w, route{b.setup.Addr, b.process, target}, missing)
+			done = false
+		}
+	}
+	return done
+}
+
+// unwitnessed returns the numbers that still have to be announced for a target. They are not limited to the target's
 // known subscriptions, because it may have new ones.
-func (b *Bus) unwitnessed(all *publishing) (missing map[string][]uint32) {
-	for target := range all.behind {
-		witnessed := b.witnessed[target]
-		for _, numbers := range all.numbers {
-			for _, number := range numbers {
-				if witnessed.has(number) {
-					continue
-				}
-				if missing == nil {
-					missing = make(map[string][]uint32)
-				}
-				missing[target] = append(missing[target], number)
+func (b *Bus) unwitnessed(all *publishing, target string) (missing []uint32) {
+	witnessed := b.witnessed[target]
+	if witnessed.has(everything) {
+		return nil
+	}
+	for _, numbers := range all.numbers {
+		for _, number := range numbers {
+			if !witnessed.has(number) {
+				missing = append(missing, number)
 			}
 		}
+	}
+	if target == anyone && len(missing) > 0 && b.published.channels() > maxAnnounced {
+		return []uint32{everything}
 	}
 	return missing
 }
@@ -77,6 +100,9 @@ func (b *Bus) witnesses(all *publishing) (usable []*peer) {
 		if !p.down && !p.stopped && !p.legacy && !all.behind[p.addr] {
 			usable = append(usable, p)
 		}
+	}
+	if all.urgent {
+		return usable
 	}
 	slices.SortFunc(usable, func(p, q *peer) int { return strings.Compare(p.addr, q.addr) })
 	first := max(0, slices.IndexFunc(usable, func(p *peer) bool { return p.addr > b.setup.Addr }))
@@ -112,23 +138,57 @@ func (b *Bus) acknowledgeAnnouncements(p *peer, sent []*chordv1.Announcement) {
 	}
 }
 
-// takeAnnouncement handles an announcement, as its target or as a witness.
-func (b *Bus) takeAnnouncement(a *chordv1.Announcement) {
+// takeAnnouncement handles an announcement from a peer, as its target or as a witness.
+func (b *Bus) takeAnnouncement(from *peer, a *chordv1.Announcement) {
 	r, numbers := routeOf(a), a.GetNumbers()
 	switch {
 	case r.publisher == "" || r.publisher == b.setup.Addr: // only another server's announcements make sense
 	case r.target == b.setup.Addr:
 		b.noteAnnounced(b.peerAt(r.publisher), r.process, numbers)
-	case r.target == unreachable:
-		b.published = b.published.with(numbers...) // for the servers that this one has forgotten too
+	default:
+		// An unknown target gets the numbers from passOnAnnounced. Creating a peer for it here would let the servers
+		// remind each other of a dead server forever.
+		from.announced = from.announced.with(numbers...)
 		for _, p := range b.peers {
-			if p.down && p.addr != r.publisher {
+			if p.addr == r.target || r.target == anyone && p != from && p.down && !p.stopped {
 				b.queueAnnouncement(p, route{r.publisher, r.process, p.addr}, numbers)
 			}
 		}
-	default:
-		b.queueAnnouncement(b.peerAt(r.target), r, numbers)
 	}
+}
+
+// presumedUp returns the peers that a new server must know. The ring may have dropped a peer whose calls have not
+// failed yet, and a witness does not forward announcements for anyone to such a peer.
+func (b *Bus) presumedUp() (addrs []string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for addr, p := range b.peers {
+		if !p.down && !p.stopped && !p.legacy {
+			addrs = append(addrs, addr)
+		}
+	}
+	return addrs
+}
+
+// passOnAnnounced tells a peer that is new, or was forgotten, what this server has witnessed. The numbers of publishers
+// that seem to have ended count as skipped, so that they affect only the subscribers that this server did not know of.
+func (b *Bus) passOnAnnounced(to *peer) {
+	clear(to.announcements) // they were for its earlier process
+	to.inherited = b.orphaned.clone()
+	for _, p := range b.peers {
+		switch {
+		case p == to:
+		case p.down || p.stopped:
+			to.inherited = to.inherited.with(p.announced.list()...)
+		default:
+			b.queueAnnouncement(to, route{p.addr, p.process, to.addr}, p.announced.list())
+		}
+	}
+}
+
+// orphan keeps the announcements of a process that has restarted or is being forgotten.
+func (b *Bus) orphan(p *peer) {
+	b.orphaned, p.announced = b.orphaned.with(p.announced.list()...), nil
 }
 
 // noteAnnounced records that a process at the peer's address has published on the numbers.
@@ -139,6 +199,9 @@ func (b *Bus) noteAnnounced(p *peer, process uint64, numbers []uint32) {
 	if p.process == 0 {
 		p.process = process
 	}
+	if slices.Contains(numbers, everything) {
+		b.noteUnlimited(p, process)
+	}
 	same := p.process == process
 	if same {
 		p.published, p.recheck = p.published.with(numbers...), time.Now().Add(lostAfter)
@@ -148,4 +211,18 @@ func (b *Bus) noteAnnounced(p *peer, process uint64, numbers []uint32) {
 	}
 	p.ask = true // it may have crashed
 	b.call(p)
+}
+
+// noteUnlimited handles the announcement that a process may have published on any topic. Such a process announces exact
+// numbers to the servers with which it has had contact recently. To the others it can list what it has skipped, so only
+// its end disconnects all of their subscribers.
+func (b *Bus) noteUnlimited(p *peer, process uint64) {
+	switch {
+	case process == p.process && time.Since(p.contact) < absentAfter:
+	case process == p.previous && time.Since(p.previousContact) < absentAfter:
+	case process == p.process:
+		b.demandAccount(p)
+	default:
+		b.gaps = b.gaps.with(slices.Collect(maps.Keys(b.confirmed))...)
+	}
 }
