@@ -44,6 +44,7 @@ func metricsOf(t *testing.T) map[string]*dto.MetricFamily {
 		}
 		for deadline := time.Now().Add(testTimeout); ; time.Sleep(20 * time.Millisecond) {
 			_, _ = kv.Get(t.Context(), &chordv1.GetRequest{Key: make([]byte, 1<<17)}) // fails, because the key is too long
+			_, _ = kv.Get(t.Context(), &chordv1.GetRequest{Key: make([]byte, 1<<13)}) // so does this, after it has been read
 			gather(t, all, metrics)
 			missing := maps.Clone(metrics)
 			maps.DeleteFunc(missing, func(_ string, m *dto.MetricFamily) bool { return m != nil })
