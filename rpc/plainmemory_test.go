@@ -158,10 +158,10 @@ func TestPlainRequestsAreRefusedUnread(t *testing.T) {
 		{"oversized put", chordv1.KVService_Put_FullMethodName, 1, 2 << 20, 1, "3"},
 		{"oversized watch", chordv1.KVService_Watch_FullMethodName, 1, 1 << 20, 1, "3"},
 		{"oversized message", chordv1.KVService_Batch_FullMethodName, 1, 1 << 30, 1, "8"},
-		// A connection has 480 windows, and the two large requests that it may send need none.
-		{"many puts", chordv1.KVService_Put_FullMethodName, 504, 224 << 10, 24, "8"},
-		{"many batches", chordv1.KVService_Batch_FullMethodName, 504, plainValue, 22, "8"},
-		{"many lookups", chordv1.RingService_Route_FullMethodName, 504, plainValue, 22, "8"},
+		// A connection has 300 windows, and the two large requests that it may send need none.
+		{"many puts", chordv1.KVService_Put_FullMethodName, 324, 224 << 10, 24, "8"},
+		{"many batches", chordv1.KVService_Batch_FullMethodName, 324, plainValue, 22, "8"},
+		{"many lookups", chordv1.RingService_Route_FullMethodName, 324, plainValue, 22, "8"},
 	} {
 		runBubble(t, test.name, func(t *testing.T) {
 			addr, _ := servePlain(t, &stub{})
@@ -240,14 +240,14 @@ func upload(t *testing.T, all *sync.WaitGroup, addr string, rate int) {
 	})
 }
 
-// A burst is queued as long as it fits in half of the memory.
+// A burst is queued as long as it fits in 5/16 of the memory.
 func TestPlainBurstsWait(t *testing.T) {
 	for _, test := range []struct {
 		name, method       string
 		conns, calls, size int
 	}{
 		{"small puts", chordv1.KVService_Put_FullMethodName, 1, 1000, 40 << 10},
-		{"larger puts", chordv1.KVService_Put_FullMethodName, 1, 500, 200 << 10},
+		{"larger puts", chordv1.KVService_Put_FullMethodName, 1, 330, 200 << 10},
 		{"batches", chordv1.KVService_Batch_FullMethodName, 4, 50, 250 << 10},
 	} {
 		runBubble(t, test.name, func(t *testing.T) {

@@ -23,12 +23,12 @@ type bufferCeiling int64
 
 const (
 	// slowUploadCeiling leaves room for the windows of the requests that wait.
-	slowUploadCeiling bufferCeiling = 8
-	// newCallCeiling is half of the memory, which is all that the heap of a small server may use.
-	newCallCeiling bufferCeiling = 16
+	slowUploadCeiling bufferCeiling = 6
+	// newCallCeiling leaves a small server the memory for its caches and its other budgets.
+	newCallCeiling bufferCeiling = 10
 	// openStreamCeiling is higher, because refusing a later message of a stream ends the stream. The streams that are
 	// open can therefore wait while new calls are refused.
-	openStreamCeiling bufferCeiling = 18
+	openStreamCeiling bufferCeiling = 12
 )
 
 // slowUpload is how long a request may hold memory for large values while it is arriving.
