@@ -1,8 +1,10 @@
 package host
 
 import (
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -129,6 +131,8 @@ func TestWaitAfterLostWrite(t *testing.T) {
 		key, c := w.servers[0].ownedKey(), w.servers[1].redis(t)
 		c.do("SET", key, "replicated")
 		wantWait(t, c, 2, time.Minute, 2)
+		c.do("SETRANGE", key, 0, "R") // a program
+		wantWait(t, c, 2, time.Minute, 2)
 		c.do("SET", key, "possibly lost")
 		w.servers[0].crash()
 		time.Sleep(10 * time.Second)
@@ -136,6 +140,79 @@ func TestWaitAfterLostWrite(t *testing.T) {
 			t.Errorf("got %s, want :0", got)
 		}
 	})
+}
+
+// With a write quorum of one, an owner that is cut off still acknowledges writes after its successor's election.
+func TestWaitAfterWriteAtDeposedOwner(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		w := &ward{t: t}
+		w.grow(3, func(cfg *Config) { withRedis(cfg); cfg.WriteQuorum = 1 })
+		time.Sleep(10 * time.Second) // until the key ranges have their final owners
+		deposed := w.servers[0]
+		key, c, other := deposed.ownedKey(), deposed.redis(t), w.servers[1].redis(t)
+		other.do("SET", key, "old")
+		time.Sleep(time.Second)
+		deposed.cut.Store(true)
+		time.Sleep(2 * time.Second)
+		other.do("GET", key)
+		time.Sleep(50 * time.Millisecond)
+		if got := c.do("SET", key, "new"); !strings.HasSuffix(got, "OK") {
+			t.Fatalf("the deposed owner has replied %s", got)
+		}
+		// Whether WAIT reaches the successor before the deposed owner returns is a race, so first ask the successor directly.
+		place := ring.BySlot.Of([]byte(key))
+		written, _, _ := deposed.data.records.GetAt(place, []byte(key))
+		for _, p := range w.servers[1:] {
+			if slices.ContainsFunc(p.core.OwnedArcs(), func(arc ring.Arc) bool { return arc.Contains(place) }) {
+				p.wantNoCount(t, key, written.Version.Origin)
+			}
+		}
+		deposed.cut.Store(false)
+		time.Sleep(5 * time.Millisecond)
+		got := c.do("WAIT", 2, 20000)
+		if got != ":0" && !w.servers[1].stores(key, "new") && !w.servers[2].stores(key, "new") {
+			t.Errorf("got %s, although no other server has the value", got)
+		}
+	})
+}
+
+// The servers that a forced election has given up may acknowledge writes at any later time. The new owner therefore
+// counts replicas only for its own writes.
+func TestWaitAfterForcedElection(t *testing.T) {
+	t.Run("forget-dead", func(t *testing.T) { testWaitAfterForcedElection(t, 3*time.Second) })
+	t.Run("recover", func(t *testing.T) { testWaitAfterForcedElection(t, 0) })
+}
+
+func testWaitAfterForcedElection(t *testing.T, forgetDead time.Duration) {
+	memnet.Bubble(t, func(t *testing.T) {
+		w := startWard(t, 3, func(cfg *Config) { withRedis(cfg); cfg.ForgetDead = forgetDead })
+		owner := w.servers[0]
+		key := w.servers[1].ownedKey()
+		w.servers[1].crash()
+		w.servers[2].crash()
+		time.Sleep(20 * time.Second)
+		if forgetDead == 0 {
+			if err := owner.core.Recover(t.Context(), ring.FullArc()); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(10 * time.Second)
+		}
+		c := owner.redis(t)
+		c.do("SETRANGE", key, 0, "v")
+		wantWait(t, c, 1, time.Second, 0) // it takes the whole timeout only if the owner counts
+		owner.wantNoCount(t, key, 1)
+	})
+}
+
+// wantNoCount checks that the server counts no replicas for a write that another server has just acknowledged.
+func (p *patient) wantNoCount(t *testing.T, key string, origin uint64) {
+	t.Helper()
+	place := ring.BySlot.Of([]byte(key))
+	arcs := []ring.Arc{{After: place.Prev(), Through: place}}
+	_, n, err := p.core.Internal(contract.InModule{}).Census().CountReplicas(t.Context(), arcs, census.ReplicaQuery{Origin: origin})
+	if !errors.Is(err, census.ErrUncounted) {
+		t.Errorf("got %+v, %v; want %v", n, err, census.ErrUncounted)
+	}
 }
 
 // An owner that has been cut off may have a successor, whose writes it does not know.

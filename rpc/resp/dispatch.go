@@ -278,9 +278,9 @@ func (x *dispatch) accept(g *group, r node.Result, err error) bool {
 	g.unanswered = false
 	if g.err = err; err == nil {
 		g.result, g.err = decodeResult(r.Value, len(g.program.Steps))
-		g.acks = r.Acks
+		g.acks, g.origin = r.Acks, 0
 		if !g.local {
-			g.acks = x.s.door.programAcks(&r, g.keys[0])
+			g.acks, g.origin = x.s.door.programAcks(&r, g.keys[0]), originOf(&r)
 		}
 		x.replyBytes.Add(int64(len(r.Value)))
 	}

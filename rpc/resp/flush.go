@@ -100,7 +100,7 @@ func (p *pipeline) countGroups(s *session, groups []*group) (size int) {
 			continue
 		}
 		if g.result.Modified {
-			s.noteWrite(g.acks, g.keys[0])
+			s.noteWriteBy(g.origin, g.acks, g.keys[0])
 		}
 		p.hits, p.misses = p.hits+int64(g.result.Hits), p.misses+int64(g.result.Misses)
 		size += totalLen(g.result.Replies)

@@ -38,6 +38,7 @@ type group struct {
 
 	result program.Result
 	acks   int
+	origin uint64 // see originOf
 	err    error
 }
 

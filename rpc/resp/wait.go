@@ -93,13 +93,17 @@ func (s *session) askOwners(ctx context.Context, want int) error {
 	if w.empty() {
 		return nil
 	}
-	query := census.ReplicaQuery{Want: want, Age: time.Since(time.UnixMilli(w.since))}
-	n, err := s.door.keys.Internal(contract.InModule{}).CountReplicas(ctx, w.arcs(s.door.cfg.Ring.Placement()), query)
-	if err != nil {
-		return err
+	fewest, complete := math.MaxUint8-1, true
+	for origin, arcs := range w.arcs(s.door.cfg.Ring.Placement()) {
+		query := census.ReplicaQuery{Want: min(want, fewest), Age: time.Since(time.UnixMilli(w.since)), Origin: origin}
+		n, err := s.door.keys.Internal(contract.InModule{}).CountReplicas(ctx, arcs, query)
+		if err != nil {
+			return err
+		}
+		fewest, complete = min(fewest, n.Replicas), complete && n.Complete
 	}
-	s.acks = max(s.acks, contract.FewestAcks(min(n.Replicas, math.MaxUint8-1)+1))
-	if n.Complete {
+	s.acks = max(s.acks, contract.FewestAcks(fewest+1))
+	if complete {
 		*w = writtenSlots{}
 	}
 	return nil

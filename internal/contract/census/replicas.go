@@ -11,6 +11,9 @@ type ReplicaQuery struct {
 	// Age is the time since the caller's oldest write began. An owner does not vouch for a write that a failover may have
 	// lost since then.
 	Age time.Duration
+	// Origin is the Version.Origin of the server that has acknowledged all of the caller's writes in the key ranges, or 0
+	// if the caller does not know of one such server.
+	Origin uint64
 }
 
 // ReplicaCount is the answer to a ReplicaQuery.

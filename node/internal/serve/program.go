@@ -220,7 +220,7 @@ func (t *turn) commitKey(key *cell) error {
 	if _, err := s.build(&record, &op, &key.Record, how); err != nil {
 		return err
 	}
-	t.oneKey = true
+	t.oneKey, t.written = true, record.Version
 	c := t.newCommit(keyCommitted)
 	c.records = append(c.records, record)
 	c.cells = append(c.cells, key)
@@ -311,6 +311,10 @@ func (t *turn) reply(out *outbox, err error) {
 		err = t.jobs[0].retryIfCache(err)
 	}
 	rejected := certain && causedByPrograms(err) && !errors.Is(err, kv.ErrCorrupt)
+	var version kv.Version // tells WAIT which server has acknowledged the programs; other rings save those bytes
+	if !t.written.IsZero() && s.electionsMayLose(q.place) {
+		version = t.written
+	}
 	for i, j := range t.jobs {
 		changedNothing := err == nil && !t.needsReceipt(i)
 		if j.Floor != 0 && (changedNothing || rejected) {
@@ -320,7 +324,7 @@ func (t *turn) reply(out *outbox, err error) {
 		if err != nil {
 			out.fail(j, err)
 		} else {
-			out.succeed(j, kv.Result{Value: t.batch.Replies[i].Value, Acks: acks, Fresh: true})
+			out.succeed(j, kv.Result{Value: t.batch.Replies[i].Value, Version: version, Acks: acks, Fresh: true})
 			j.recycle()
 		}
 	}

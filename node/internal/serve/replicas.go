@@ -27,7 +27,7 @@ func (s *Server) CountReplicas(ctx context.Context, arcs []ring.Arc, q census.Re
 	if err != nil {
 		return nil, none, err
 	}
-	if slices.ContainsFunc(ranges, func(keyRange *owner.Range) bool { return s.mayHaveLost(keyRange, written) }) {
+	if slices.ContainsFunc(ranges, func(keyRange *owner.Range) bool { return s.mayHaveLost(keyRange, q.Origin, written) }) {
 		return nil, none, census.ErrUncounted
 	}
 	patience, cancel := s.Runtime.WithTimeout(ctx, min(q.Patience, s.Config.ReplicaTimeout))
@@ -39,20 +39,34 @@ func (s *Server) CountReplicas(ctx context.Context, arcs []ring.Arc, q census.Re
 	return parts, census.ReplicaCount{Replicas: n, Complete: n == s.Config.Replicas-1}, err
 }
 
-// mayHaveLost reports whether a key range can lack a write that was acknowledged after the given time. An election
-// keeps such a write, unless the write needed no majority or the election had none.
-func (s *Server) mayHaveLost(keyRange *owner.Range, written time.Time) bool {
-	if s.replica.Began.Add(keyRange.Acquired).Before(written) {
+// mayHaveLost reports whether a key range can lack a write that the server with the given origin has acknowledged after
+// the given time.
+//
+// The time alone proves nothing, because a deposed owner that is cut off can acknowledge writes long after its
+// successor's election. This server must have acknowledged the write itself, and must have kept its records since.
+func (s *Server) mayHaveLost(keyRange *owner.Range, origin uint64, written time.Time) bool {
+	window := hlc.SpanOf(s.Steady().Sub(written) + s.Config.MaxClockAhead)
+	ownedSince := s.replica.Began.Add(keyRange.Acquired).Before(written)
+	keptRecords := keyRange.FeedEpoch+window <= s.replica.Clock.Wall()
+	if origin == s.replica.Clock.Origin && ownedSince && keptRecords {
 		return false
 	}
-	if 2*s.Need(kv.LevelQuorum, s.Config.WriteQuorum, s.Config.Replicas) <= s.Config.Replicas {
-		return true
-	}
-	window := hlc.SpanOf(s.Steady().Sub(written) + s.Config.MaxClockAhead)
-	return slices.ContainsFunc(s.replica.Promises.Within(keyRange.Arc), func(p kv.Promise) bool {
-		return p.Lineage.Forced != 0 && p.Lineage.Forced+window > s.replica.Clock.Wall()
-	})
+	return s.configuredToLose() || slices.ContainsFunc(s.replica.Promises.Within(keyRange.Arc), wasForced)
 }
+
+// electionsMayLose reports whether mayHaveLost needs the origin of a write at a ring position. An election keeps every
+// acknowledged write, unless the write needed no majority or an election had none.
+func (s *Server) electionsMayLose(place ring.ID) bool {
+	return s.configuredToLose() || s.replica.Promises.At(place).Lineage.Forced != 0
+}
+
+// configuredToLose reports whether writes or elections may do without a majority. The lineage does not show the forced
+// elections of an isolated server.
+func (s *Server) configuredToLose() bool {
+	return s.Config.ForgetDead > 0 || 2*s.Need(kv.LevelQuorum, s.Config.WriteQuorum, s.Config.Replicas) <= s.Config.Replicas
+}
+
+func wasForced(p kv.Promise) bool { return p.Lineage.Forced != 0 }
 
 // awaitReplicas returns how many replicas of each range have the batches that have been sent so far. It waits for
 // responses until it has the wanted number, until they cannot raise the number any more, or until ctx ends.

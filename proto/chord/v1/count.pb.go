@@ -88,6 +88,7 @@ type ReplicaQuery struct {
 	Want          uint32                 `protobuf:"varint,1,opt,name=want,proto3" json:"want,omitempty"`                               // the number at which the server stops waiting for the writes in flight
 	PatienceMs    uint32                 `protobuf:"varint,2,opt,name=patience_ms,json=patienceMs,proto3" json:"patience_ms,omitempty"` // limits that wait
 	AgeMs         int64                  `protobuf:"varint,3,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`                // of the caller's oldest write; the server has no count if a failover may have lost that write
+	Origin        uint64                 `protobuf:"fixed64,4,opt,name=origin,proto3" json:"origin,omitempty"`                          // Version.origin of the server that has acknowledged all the caller's writes in the ranges, or 0
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -139,6 +140,13 @@ func (x *ReplicaQuery) GetPatienceMs() uint32 {
 func (x *ReplicaQuery) GetAgeMs() int64 {
 	if x != nil {
 		return x.AgeMs
+	}
+	return 0
+}
+
+func (x *ReplicaQuery) GetOrigin() uint64 {
+	if x != nil {
+		return x.Origin
 	}
 	return 0
 }
@@ -271,12 +279,13 @@ const file_chord_v1_count_proto_rawDesc = "" +
 	"\x10CountKeysRequest\x12!\n" +
 	"\x04arcs\x18\x01 \x03(\v2\r.chord.v1.ArcR\x04arcs\x12\x1c\n" +
 	"\tdatabases\x18\x02 \x01(\aR\tdatabases\x122\n" +
-	"\breplicas\x18\x03 \x01(\v2\x16.chord.v1.ReplicaQueryR\breplicas\"Z\n" +
+	"\breplicas\x18\x03 \x01(\v2\x16.chord.v1.ReplicaQueryR\breplicas\"r\n" +
 	"\fReplicaQuery\x12\x12\n" +
 	"\x04want\x18\x01 \x01(\rR\x04want\x12\x1f\n" +
 	"\vpatience_ms\x18\x02 \x01(\rR\n" +
 	"patienceMs\x12\x15\n" +
-	"\x06age_ms\x18\x03 \x01(\x03R\x05ageMs\"F\n" +
+	"\x06age_ms\x18\x03 \x01(\x03R\x05ageMs\x12\x16\n" +
+	"\x06origin\x18\x04 \x01(\x06R\x06origin\"F\n" +
 	"\fReplicaCount\x12\x1a\n" +
 	"\breplicas\x18\x01 \x01(\rR\breplicas\x12\x1a\n" +
 	"\bcomplete\x18\x02 \x01(\bR\bcomplete\"\x9a\x01\n" +

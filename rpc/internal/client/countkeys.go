@@ -47,6 +47,7 @@ func (c internals) CountReplicas(ctx context.Context, arcs []ring.Arc, q census.
 			Want:       uint32(min(q.Want, lowest.Replicas)),
 			PatienceMs: uint32(max(left-left/4, 0).Milliseconds()), // a lower count must still arrive in time
 			AgeMs:      (q.Age + time.Since(began)).Milliseconds(),
+			Origin:     q.Origin,
 		}}
 	}
 	err := c.countAtOwners(ctx, arcs, request, func(_ string, m *chordv1.CountKeysResponse) error {
