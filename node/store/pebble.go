@@ -74,7 +74,10 @@ type lifecycle struct {
 // unsynced tracks the writes that are in the log but not yet synced.
 type unsynced struct {
 	waiting atomic.Int64 // with SyncAlways: number of writes that are waiting for a sync
-	dirty   atomic.Bool  // with SyncInterval: there has been a commit since the last sync
+
+	reservedBytes atomic.Int64 // see reserveMemTables
+
+	dirty atomic.Bool // with SyncInterval: there has been a commit since the last sync
 }
 
 // counts holds the counters behind Stats and Metrics.

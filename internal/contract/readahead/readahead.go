@@ -28,4 +28,7 @@ type Store interface {
 	Wanted() bool
 	// Load reads the uncached keys concurrently, and waits for them. It may skip keys.
 	Load(keys []kv.Cursor, part Part)
+	// SizeBound estimates from above how many bytes a read of the key would load from the disk. It does no I/O, and
+	// returns 0 if the cache can answer the read.
+	SizeBound(key kv.Cursor) int
 }
