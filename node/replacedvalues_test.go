@@ -2,6 +2,8 @@ package node_test
 
 import (
 	"bytes"
+	"context"
+	"errors"
 	"fmt"
 	"runtime"
 	"slices"
@@ -12,7 +14,10 @@ import (
 	"weak"
 
 	"github.com/chordkv/chord/internal/contract"
+	"github.com/chordkv/chord/internal/contract/readahead"
+	"github.com/chordkv/chord/internal/dataformat"
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/node/store"
 	"github.com/chordkv/chord/ring"
 )
@@ -29,6 +34,10 @@ type copyingStore struct {
 	readLatency atomic.Int64 // of GetAt, after it has made its copy
 	pending     atomic.Int64 // records in calls of Apply
 
+	reads     atomic.Int64 // of big values
+	full      atomic.Bool  // Apply rejects everything but journals
+	estimates atomic.Bool  // the store implements readahead.Store
+
 	mu     sync.Mutex
 	copies []weak.Pointer[byte]
 }
@@ -36,6 +45,7 @@ type copyingStore struct {
 func (s *copyingStore) GetAt(place ring.ID, key []byte) (node.Record, bool, error) {
 	r, found, err := s.Store.GetAt(place, key)
 	if len(r.Value) >= bigValueBytes {
+		s.reads.Add(1)
 		r.Value = bytes.Clone(r.Value)
 		s.mu.Lock()
 		s.copies = append(s.copies, weak.Make(&r.Value[0]))
@@ -46,10 +56,28 @@ func (s *copyingStore) GetAt(place ring.ID, key []byte) (node.Record, bool, erro
 }
 
 func (s *copyingStore) Apply(records []node.Record) ([]node.Version, error) {
+	if s.full.Load() && slices.ContainsFunc(records, func(r node.Record) bool { return !kv.IsJournal(r.Key) }) {
+		return nil, node.ErrStoreFull
+	}
 	s.pending.Add(int64(len(records)))
 	defer s.pending.Add(int64(-len(records)))
 	time.Sleep(time.Duration(s.latency.Load()))
 	return s.Store.Apply(records)
+}
+
+func (s *copyingStore) ReadAhead() readahead.Store {
+	if !s.estimates.Load() {
+		return nil
+	}
+	return s
+}
+
+func (s *copyingStore) Wanted() bool                       { return false }
+func (s *copyingStore) Load([]node.Cursor, readahead.Part) {}
+
+func (s *copyingStore) SizeBound(k node.Cursor) int {
+	r, _, _ := s.Store.GetAt(k.Place, k.Key)
+	return 2 * len(r.Value)
 }
 
 // held returns the number of copies to which the server still refers.
@@ -71,6 +99,7 @@ type bigValueRing struct {
 func inBigValueRing(t *testing.T, f func(r *bigValueRing)) {
 	t.Helper()
 	inCluster(t, 71, node.DefaultConfig(), func(c *cluster) {
+		c.timed = true
 		r := &bigValueRing{programRing: &programRing{cluster: c, sender: node.NewSender(1)}}
 		for i := range 3 {
 			s := &copyingStore{Store: contract.StoreOf(store.NewMemory())}
@@ -316,6 +345,131 @@ func TestProgramTouchesDroppedValue(t *testing.T) {
 			if got, err := owner.Do(r.t.Context(), node.Op{Kind: node.OpGet, Key: key}); err != nil || len(got.Value) != bigValueBytes {
 				r.t.Errorf("%s has %d bytes, %v; want %d", key, len(got.Value), err, bigValueBytes)
 			}
+		}
+	})
+}
+
+// If the other replicas reject a transaction as full, the owner rolls it back, even the values that it has dropped.
+func TestRollbackOfDroppedValues(t *testing.T) {
+	inBigValueRing(t, func(r *bigValueRing) {
+		owner := r.procs[0]
+		keys := r.fill(owner, budgetValues+2, budgetValues+2)
+		var puts []node.Op
+		for _, key := range keys {
+			puts = append(puts, node.Op{Kind: node.OpPut, Key: key, Value: []byte("new")})
+		}
+		txn, err := node.Txn(puts)
+		if err != nil {
+			r.t.Fatal(err)
+		}
+		r.stores[1].full.Store(true)
+		r.stores[2].full.Store(true)
+		if _, err := owner.Serve(r.t.Context(), txn); !errors.Is(err, node.ErrStoreFull) || errors.Is(err, node.ErrUnknown) {
+			r.t.Errorf("got %v, want a definite ErrStoreFull", err)
+		}
+		for _, key := range keys {
+			if got, err := owner.Serve(r.t.Context(), node.Op{Kind: node.OpGet, Key: key}); err != nil || len(got.Value) != bigValueBytes {
+				r.t.Fatalf("%s has %d bytes, %v; want %d", key, len(got.Value), err, bigValueBytes)
+			}
+		}
+	})
+}
+
+// smallServer has the limits of a server that cannot afford a big value.
+type smallServer struct{ dataformat.SizeSwitch }
+
+func (smallServer) Step() dataformat.Step { return 0 }
+
+func (smallServer) Limits() dataformat.Limits {
+	small := dataformat.Sizes{Key: 1024, Value: 1024}
+	return dataformat.Limits{Format8: small, Format9: small, Affordable: small.Value}
+}
+
+// A value that exceeds the server's limit may change as long as it does not grow, even if the owner has dropped it.
+func TestDroppedValuesMayShrink(t *testing.T) {
+	inBigValueRing(t, func(r *bigValueRing) {
+		var puts []node.Op
+		for _, key := range r.fill(r.procs[0], budgetValues+1, budgetValues+1) {
+			puts = append(puts, node.Op{Kind: node.OpPut, Key: key, Value: make([]byte, 2048)})
+		}
+		r.procs[0].Internal(contract.InModule{}).EnforceLimits(smallServer{})
+		txn, err := node.Txn(puts)
+		if err != nil {
+			r.t.Fatal(err)
+		}
+		r.do(r.procs[0], txn)
+	})
+}
+
+func (r *bigValueRing) delayWrites(latency time.Duration) {
+	for _, s := range r.stores {
+		s.latency.Store(int64(latency))
+	}
+}
+
+// A write that waits for memory either starts early enough to succeed, or is refused before its deadline.
+func TestWritesThatWaitForMemoryAreRefusedInTime(t *testing.T) {
+	for name, test := range map[string]struct {
+		timeout time.Duration
+		served  bool
+	}{
+		"no room in time": {900 * time.Millisecond, false},
+		"room too late":   {1500 * time.Millisecond, false},
+		"room in time":    {4 * time.Second, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBigValueRing(t, func(r *bigValueRing) {
+				owner := r.procs[0]
+				keys := r.fill(owner, budgetValues+1, 1)
+				r.delayWrites(time.Second)
+				var clients sync.WaitGroup
+				defer clients.Wait()
+				for _, key := range keys[1:] {
+					clients.Go(func() { r.do(owner, node.Op{Kind: node.OpDelete, Key: key}) })
+				}
+				time.Sleep(time.Millisecond)
+				ctx, cancel := context.WithTimeout(r.t.Context(), test.timeout)
+				defer cancel()
+				err := owner.DoBatch(ctx, []node.Op{{Kind: node.OpDelete, Key: keys[0]}})[0].Err
+				refused := errors.Is(err, contract.ErrNoTime) && !errors.Is(err, node.ErrUnknown)
+				if test.served && err != nil || !test.served && !refused {
+					r.t.Errorf("got %v", err)
+				}
+				clients.Wait()
+				r.delayWrites(0)
+				if got := r.do(owner, node.Op{Kind: node.OpGet, Key: keys[0]}); got.Found == test.served {
+					r.t.Errorf("the key exists: %v", got.Found)
+				}
+			})
+		})
+	}
+}
+
+// While writes wait for memory, further writes of large values do not read them in vain, and small writes do not wait.
+func TestSmallWriteBesideLargeOnes(t *testing.T) {
+	inBigValueRing(t, func(r *bigValueRing) {
+		owner, disk := r.procs[0], r.stores[0]
+		keys := r.fill(owner, 3*budgetValues, 1)
+		r.do(owner, node.Op{Kind: node.OpPut, Key: keys[0], Value: []byte("small")})
+		disk.estimates.Store(true)
+		disk.reads.Store(0)
+		r.delayWrites(time.Second)
+		var clients sync.WaitGroup
+		for _, key := range keys[1:] {
+			clients.Go(func() { r.do(owner, node.Op{Kind: node.OpDelete, Key: key}) })
+			time.Sleep(time.Millisecond)
+		}
+		r.delayWrites(0)
+		disk.readLatency.Store(int64(time.Second))
+		time.Sleep(1500 * time.Millisecond) // until the waiting writes are reading their values
+		began := time.Now()
+		r.do(owner, node.Op{Kind: node.OpDelete, Key: keys[0]})
+		if took := time.Since(began); took > 100*time.Millisecond { // a read of a big value has 500 ms left
+			r.t.Errorf("the small write took %v", took)
+		}
+		clients.Wait()
+		if got, want := int(disk.reads.Load()), len(keys); got > want { // only the first write that waits reads twice
+			r.t.Errorf("got %d reads of big values, want at most %d", got, want)
 		}
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/node/kv"
 )
 
@@ -33,7 +34,7 @@ func (a *Attempts) hopeless(left time.Duration) bool {
 		return left < minFailoverWait
 	}
 	if errors.Is(a.last, kv.ErrQueued) {
-		return left < minQueueWait
+		return left < minQueueWait || errors.Is(a.last, contract.ErrNoTime)
 	}
 	for _, lasting := range []error{kv.ErrKeysClosed, kv.ErrMinority, kv.ErrStoreFull, kv.ErrApart} {
 		if errors.Is(a.last, lasting) {

@@ -235,9 +235,6 @@ func (c *commit) resign() {
 // that could use or copy them, except background repair.
 func (c *commit) rollBack() bool {
 	r, by := c.turn.server.replica, c.turn.keyRange.Ballot
-	if slices.ContainsFunc(c.cells, func(before *cell) bool { return before.droppedBytes > 0 }) {
-		return false // the previous value is gone; see turn.spareValue
-	}
 	compares, alone := c.storedAlone()
 	if !alone {
 		return false
@@ -249,13 +246,20 @@ func (c *commit) rollBack() bool {
 	var drop []kv.Entry
 	var restore []kv.Record
 	var replaces []kv.Version
+	fetched := false
 	for _, before := range c.cells {
-		if before.Version.IsZero() {
+		switch {
+		case before.Version.IsZero():
 			drop = append(drop, kv.Entry{Place: before.Place, Key: before.Key, Version: stored[before.Place]})
-			continue
+		case before.droppedBytes > 0:
+			fetched = true
+			if restored := c.restoreFromReplica(before, stored[before.Place]); !restored {
+				return false
+			}
+		default:
+			restore = append(restore, before.Record)
+			replaces = append(replaces, stored[before.Place])
 		}
-		restore = append(restore, before.Record)
-		replaces = append(replaces, stored[before.Place])
 	}
 	if len(drop) > 0 {
 		if n, err := r.DropBy(by, drop); err != nil || n < len(drop) {
@@ -267,7 +271,32 @@ func (c *commit) rollBack() bool {
 			return false
 		}
 	}
-	return r.Compares.Load() == compares // a repair that began in the meantime may have read a record
+	undisturbed := r.Compares.Load() == compares // a repair that began in the meantime may have read a record
+	if undisturbed || !fetched {
+		return undisturbed
+	}
+	// Fetching takes so long that a repair is likely. No later repair can find the records, so one more check is final.
+	_, alone = c.storedAlone()
+	return alone
+}
+
+// restoreFromReplica rolls back a key whose previous value the turn has dropped (see turn.spareValue), and reports
+// whether it has. That record was committed, and the other replicas have refused its successor, so one of them has it.
+func (c *commit) restoreFromReplica(before *cell, stored kv.Version) bool {
+	s, keyRange := c.turn.server, c.turn.keyRange
+	if err := s.awaitValues(s.Context, &s.values.gathered, before.droppedBytes); err != nil {
+		return false
+	}
+	defer s.releaseValues(&s.values.gathered, before.droppedBytes)
+	for _, m := range keyRange.Group[1:] {
+		found, err := s.replica.FetchFrom(m, keyRange.Ballot, []kv.Want{{Key: before.Key}})
+		if err != nil || found[0].Record.Version != before.Version {
+			continue
+		}
+		done, err := s.replica.ReplaceBy(keyRange.Ballot, []kv.Record{found[0].Record}, []kv.Version{stored})
+		return err == nil && done[0]
+	}
+	return false
 }
 
 // storedAlone reports whether the other replicas lack the records, and no background repair can be sending them. That

@@ -33,7 +33,7 @@ type journalState struct {
 	request kv.RequestID // the requests of the keys' records are derived from it; may be zero
 	records []kv.Record  // the new records of the keys
 	bytes   int          // the size of the journal
-	written kv.Version   // the version of the journal's record
+	written kv.Version   // the version of the journal's record, or that of the key in commitKey
 	format8 bool         // the journal has format 8
 	neutral bool         // the result of addsNothing
 	sorted  []*cell      // the changed cells in ring order; nil unless there are very many
@@ -204,7 +204,7 @@ func (t *turn) buildRecords() error {
 		}
 		t.records = t.records[:len(t.records)+1]
 		c.next = &t.records[len(t.records)-1]
-		how := recordOptions{history: history, receipts: s.inheritReceipts(&c.Record), version: c.version}
+		how := recordOptions{history: history, receipts: s.inheritReceipts(&c.Record), version: c.version, droppedBytes: c.droppedBytes}
 		if _, err := s.build(c.next, &op, &c.Record, how); err != nil {
 			t.records = nil
 			return fmt.Errorf("%q: %w", c.Key, err)

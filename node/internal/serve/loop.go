@@ -103,14 +103,19 @@ func (s *Server) failStuck() {
 			s.watchQueues()
 		}
 		for _, j := range stuck {
-			version, _ := s.replica.Requests().Find(j.Request)
-			if j.Retry || !version.IsZero() {
-				out.fail(j, fmt.Errorf("%w: another attempt of this request may still be in flight", kv.ErrUnknown))
-			} else {
-				out.fail(j, kv.ErrQueued)
-			}
+			out.fail(j, j.unstarted(kv.ErrQueued))
 		}
 	}
+}
+
+// unstarted returns the error for a job that has not been evaluated. That is refusal, unless the job's request may have
+// had another attempt.
+func (j *job) unstarted(refusal error) error {
+	version, _ := j.server.replica.Requests().Find(j.Request)
+	if j.Retry || !version.IsZero() {
+		return fmt.Errorf("%w: another attempt of this request may still be in flight", kv.ErrUnknown)
+	}
+	return refusal
 }
 
 // schedule passes queues that need a turn to the loop. If landed is not nil, the loop no longer waits for that round.

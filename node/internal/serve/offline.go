@@ -59,7 +59,7 @@ func (c localCopy) Check(op *kv.Op) (ring.ID, error) {
 		return ring.ID{}, err
 	}
 	// The ring may have applied a retried write, which must then get its result.
-	if err := c.checkRecordSize(&kv.Record{Key: op.Key, Value: op.Value}, new(kv.Record)); err != nil && op.Kind == kv.OpPut && !op.Retry {
+	if err := c.checkRecordSize(&kv.Record{Key: op.Key, Value: op.Value}, new(kv.Record), 0); err != nil && op.Kind == kv.OpPut && !op.Retry {
 		return ring.ID{}, err
 	}
 	return c.PlaceOf(op.Key)

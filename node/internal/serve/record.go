@@ -18,6 +18,8 @@ type recordOptions struct {
 	version  kv.Version     // from view.NextVersion, or zero for a new one
 	// unchanged is true if the record has the contents of the one that it replaces; see forced.Rewritten.
 	unchanged bool
+	// droppedBytes is the length of the replaced value, if the turn has dropped that; see turn.spareValue.
+	droppedBytes int
 }
 
 // historyRule says which History a new record gets.
@@ -90,7 +92,7 @@ func (s *Server) build(next *kv.Record, op *kv.Op, latest *kv.Record, how record
 	if op.Kind.Builds() && visible.Exists() {
 		next.Flags, next.Form = visible.Flags, visible.Form
 	}
-	if err := s.checkRecordSize(next, latest); err != nil {
+	if err := s.checkRecordSize(next, latest, how.droppedBytes); err != nil {
 		return outcome, err
 	}
 	began := s.Turn(next.Place)

@@ -83,7 +83,7 @@ func (t *turn) storeOffer(j *job, c *cell, offer *forced.Offer, space *space) er
 	if record.Tombstone && c.Exists() { // any other tombstone frees nothing, and must leave the reserve alone
 		write.Kind = kv.OpDelete
 	}
-	if err := cmp.Or(space.check(&write, &c.Record), s.checkRecordSize(&record, &c.Record)); err != nil {
+	if err := cmp.Or(space.check(&write, &c.Record), s.checkRecordSize(&record, &c.Record, 0)); err != nil {
 		return err
 	}
 	if err := s.replica.Clock.Observe(record.Version); err != nil {

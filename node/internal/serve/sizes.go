@@ -19,18 +19,19 @@ func (s *Server) EnforceLimits(ring dataformat.SizeSwitch) {
 	s.replica.AffordableValue = s.formatLimits.Affordable
 }
 
-// checkRecordSize returns an error if next, which replaces latest, is too large.
+// checkRecordSize returns an error if next, which replaces latest, is too large. droppedBytes is the length of
+// the value of latest, if a turn has dropped it.
 //
 // The format is checked here and not on arrival for two reasons. The retry of an applied write must get its result
 // although the ring has begun to switch back, and a write that has waited must not follow the search for large records.
 // A record that is already too large for the format may change, as long as it does not grow, so that it can be deleted.
-func (s *Server) checkRecordSize(next, latest *kv.Record) error {
+func (s *Server) checkRecordSize(next, latest *kv.Record, droppedBytes int) error {
 	l, key, value := &s.formatLimits, len(next.Key), len(next.Value)
 	if value > s.Config.MaxValueBytes && !kv.IsJournal(next.Key) {
 		return fmt.Errorf("%w: the value would have %d bytes, but the limit is %d", kv.ErrInvalid, value, s.Config.MaxValueBytes)
 	}
 	fitsAnyFormat := l.ring == nil || key <= l.Format8.Key && value <= l.Format8.Value
-	if fitsAnyFormat || kv.IsJournal(next.Key) || latest.Exists() && value <= len(latest.Value) {
+	if fitsAnyFormat || kv.IsJournal(next.Key) || latest.Exists() && value <= len(latest.Value)+droppedBytes {
 		return nil
 	}
 	return l.CheckWrite(l.ring.Step(), key, value)

@@ -3,6 +3,7 @@ package serve
 import (
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 // heldValues counts the large values that writes in flight hold; see values.go.
@@ -12,6 +13,12 @@ type heldValues struct {
 	reading  valueQueue
 	spare    atomic.Int64
 	backlog  replicaBacklog
+	holdTime atomic.Int64 // about the longest time for which a recent turn has held needed values
+}
+
+// noteHold updates holdTime. It does not matter if a concurrent update is lost.
+func (v *heldValues) noteHold(took time.Duration) {
+	v.holdTime.Store(max(int64(took), v.holdTime.Load()/4*3))
 }
 
 // valueQueue hands out bytes in arrival order. A request that exceeds the limit by itself fits if nothing is held.

@@ -1,10 +1,14 @@
 package serve
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
+	"time"
 
 	"github.com/chordkv/chord/internal/base/errlike"
+	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/node/internal/replica"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
@@ -12,16 +16,18 @@ import (
 
 // A short write, such as a delete, a touch or an append, holds its key's old value until it commits, so the sizes of the
 // operations do not bound the owner's memory. This file bounds the values of at least largeValue bytes. A store tells
-// the size of a value only by reading it, so a turn reads one value, and drops it at once unless it fits in a budget.
-// Each budget has the size Replica.ValueBudget.
+// the exact size of a value only by reading it, so a turn reads one value, and drops it at once unless it fits in a
+// budget. Each budget has the size Replica.ValueBudget.
 //
 //   - A turn waits for the values that it needs: those of single-key writes, and those that a transaction touches. It
-//     waits only while it holds none, and a turn that holds some waits for no other turn, so there is no deadlock.
-//   - Other values are spare. Transactions and programs keep them if they fit, to save a second read, to send deltas and
-//     to roll back. No turn waits for that budget, because a program may wait for other turns.
-//   - The gathered reads of turns wait for a third budget. Those that hold it wait only for replicas.
-//   - While that memory is scarce, every read of a turn is first charged as one of the largest values to a fourth
-//     budget. Otherwise a slow disk would let any number of turns read at once.
+//     waits only while it holds none, and a turn that holds some waits for no other turn, so there is no deadlock. A
+//     write whose time runs out in that wait is refused while its sender can still learn that nothing was applied.
+//   - Other values are spare. Transactions and programs keep them if they fit, to save a second read and to send
+//     deltas. No turn waits for that budget, because a program may wait for other turns.
+//   - The gathered reads of turns wait for a third budget, and so do the rollbacks that fetch dropped values. Those that
+//     hold it wait only for replicas.
+//   - While that memory is scarce, every read of a turn that may be large is first charged as one of the largest
+//     values to a fourth budget. Otherwise a slow disk would let any number of turns read at once.
 //   - The Runner has its own budget for the values that it gets, until it calls view.Forget.
 //   - The records that result from such writes stay in memory until the slowest replica has responded. A replica with
 //     too large a backlog of them is skipped like a suspected one.
@@ -29,7 +35,8 @@ import (
 // turnValues is what a turn has taken from the budgets.
 type turnValues struct {
 	neededBytes, spareBytes int
-	inherited               *turn // the previous turn, whose values this turn holds until it has written their keys
+	neededSince             time.Time // when neededBytes were first charged
+	inherited               *turn     // the previous turn, whose values this turn holds until it has written their keys
 }
 
 // errNoRoom means that a job, and all jobs after it, must wait for a turn in which that job comes first.
@@ -45,25 +52,46 @@ func (t *turn) useLatest(j *job) (*cell, error) {
 		return c, nil
 	}
 	c := t.newCell()
-	if err := t.load(c, j.place, j.Key); err != nil {
-		return nil, err
+	size := 0
+	if t.server.values.needed.contended.Load() {
+		// A large value would be dropped at once. A burst of such reads would leave no CPU time for the writes.
+		size, _ = t.server.sizeBound(j.place, j.Key)
 	}
-	size := len(c.Value)
-	held := t.tryHold(size)
-	if !held {
-		*c = cell{}
-		if j != t.jobs[0] || t.inherited != nil {
-			return nil, errNoRoom
-		}
-		if err := t.awaitRoom(size); err != nil {
-			return nil, err
-		}
+	if size < largeValue {
 		if err := t.load(c, j.place, j.Key); err != nil {
 			return nil, err
 		}
+		size = len(c.Value)
+		if held := t.tryHold(size); held {
+			t.keep(c)
+			return c, nil
+		}
+		*c = cell{}
+	}
+	if j != t.jobs[0] || t.inherited != nil {
+		return nil, errNoRoom
+	}
+	if err := t.awaitRoom(size); err != nil {
+		return nil, err
+	}
+	if err := t.load(c, j.place, j.Key); err != nil {
+		return nil, err
+	}
+	if excess := size - len(c.Value); excess > 0 {
+		t.neededBytes -= excess
+		t.server.releaseValues(&t.server.values.needed, excess)
 	}
 	t.keep(c)
 	return c, nil
+}
+
+// sizeBound is readahead.Store.SizeBound. It reports false if the store has no estimate.
+func (s *Server) sizeBound(place ring.ID, key []byte) (bytes int, known bool) {
+	store := s.replica.Store.ReadAhead()
+	if store == nil {
+		return 0, false
+	}
+	return store.SizeBound(kv.Cursor{Place: place, Key: key}), true
 }
 
 // readStored reads a key from the local store.
@@ -71,6 +99,10 @@ func (t *turn) readStored(place ring.ID, key []byte) (kv.Record, error) {
 	s, v := t.server, &t.server.values
 	spare := v.spare.Load()
 	scarce := v.needed.contended.Load() || spare > 0 && spare > int64(s.replica.ValueBudget()/2)
+	if scarce { // a small read must not wait behind the large ones
+		bytes, known := s.sizeBound(place, key)
+		scarce = !known || bytes >= largeValue
+	}
 	if !scarce {
 		return s.replica.ReadBy(t.keyRange.Ballot, place, key)
 	}
@@ -78,7 +110,7 @@ func (t *turn) readStored(place ring.ID, key []byte) (kv.Record, error) {
 	held := v.reading.hold(largest, s.replica.ValueBudget(), nil)
 	if !held {
 		t.yield()
-		if err := s.awaitValues(&v.reading, largest); err != nil {
+		if err := s.awaitValues(s.Context, &v.reading, largest); err != nil {
 			return kv.Record{}, err
 		}
 	}
@@ -93,34 +125,70 @@ func (t *turn) tryHold(bytes int) bool {
 	}
 	held := t.server.values.needed.hold(bytes, t.server.replica.ValueBudget(), nil)
 	if held {
-		t.neededBytes += bytes
+		t.addNeeded(bytes)
 	}
 	return held
 }
 
-// awaitRoom waits until needed values are charged. The turn must not hold any.
+func (t *turn) addNeeded(bytes int) {
+	if t.neededBytes == 0 {
+		t.neededSince = t.server.Steady()
+	}
+	t.neededBytes += bytes
+}
+
+// awaitRoom waits until needed values are charged for the turn's first job. The turn must not hold any. It refuses the
+// job if that would probably miss its deadline, because the sender would then have to report an unknown outcome.
 func (t *turn) awaitRoom(bytes int) error {
 	held := t.tryHold(bytes)
 	if held {
 		return nil
 	}
 	t.yield()
-	if err := t.server.awaitValues(&t.server.values.needed, bytes); err != nil {
-		return err
+	s, j := t.server, t.jobs[0]
+	patience := s.Context
+	if left, limited := j.timeLeft(); limited {
+		var cancel context.CancelFunc
+		patience, cancel = s.Runtime.WithTimeout(s.Context, left-left/10) // the refusal must arrive in time
+		defer cancel()
 	}
-	t.neededBytes += bytes
+	if err := s.awaitValues(patience, &s.values.needed, bytes); err != nil {
+		if s.Context.Err() != nil {
+			return err
+		}
+		return j.unstarted(contract.ErrNoTime)
+	}
+	if left, limited := j.timeLeft(); limited && left < 2*time.Duration(s.values.holdTime.Load()) {
+		s.releaseValues(&s.values.needed, bytes)
+		return j.unstarted(contract.ErrNoTime)
+	}
+	t.addNeeded(bytes)
 	return nil
 }
 
-// awaitValues waits until a budget has granted bytes.
-func (s *Server) awaitValues(budget *valueQueue, bytes int) error {
-	stopped := s.Runtime.Await(s.Context, func(wake func()) {
-		held := budget.hold(bytes, s.replica.ValueBudget(), wake)
-		if held {
+// timeLeft returns the time until the job's deadline, and reports false if that is not known.
+func (j *job) timeLeft() (left time.Duration, limited bool) {
+	now, known := j.server.Agreed()
+	return time.UnixMilli(j.Deadline).Sub(now), known && j.Deadline != 0
+}
+
+// awaitValues waits until a budget has granted bytes. If ctx ends first, it returns ErrNotReady and holds nothing.
+func (s *Server) awaitValues(ctx context.Context, budget *valueQueue, bytes int) error {
+	var decided atomic.Bool // by the grant or by the end of ctx, whichever comes first
+	ended := s.Runtime.Await(ctx, func(wake func()) {
+		grant := func() {
+			if abandoned := decided.Swap(true); abandoned {
+				s.releaseValues(budget, bytes)
+				return
+			}
 			wake()
 		}
+		held := budget.hold(bytes, s.replica.ValueBudget(), grant)
+		if held {
+			grant()
+		}
 	})
-	if stopped != nil {
+	if granted := decided.Swap(true); ended != nil && !granted {
 		return kv.ErrNotReady
 	}
 	return nil
@@ -144,7 +212,7 @@ func (s *Server) beginCharged(q *quorumRead, get *job) (bytes int, err error) {
 		return bytes, nil
 	}
 	*q = quorumRead{}
-	if err := s.awaitValues(&s.values.gathered, bytes); err != nil {
+	if err := s.awaitValues(s.Context, &s.values.gathered, bytes); err != nil {
 		return 0, err
 	}
 	q.begin(get)
@@ -255,6 +323,9 @@ func (t *turn) releaseOwnValues() {
 	}
 	if t.spareBytes > 0 {
 		s.values.spare.Add(int64(-t.spareBytes))
+	}
+	if t.neededBytes > 0 {
+		s.values.noteHold(s.Steady().Sub(t.neededSince))
 	}
 	s.releaseValues(&s.values.needed, t.neededBytes)
 }

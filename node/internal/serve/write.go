@@ -302,7 +302,7 @@ func (w *write) evaluatePlain(latest *kv.Record) error {
 		return fmt.Errorf("%w: %w", kv.ErrUnknown, kv.ErrOverdue)
 	}
 	if !known {
-		if err := s.checkRecordSize(&w.record, latest); err != nil {
+		if err := s.checkRecordSize(&w.record, latest, 0); err != nil {
 			return err
 		}
 		if v, err = s.nextVersion(latest.Version, w.Deadline); err != nil {
