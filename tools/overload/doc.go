@@ -50,7 +50,7 @@
 // server could hold at once: the largest allowed values and oversized ones in every protocol, watches, scripts, or short
 // commands on large values. No server may be killed, and the light clients have the same floors as beside bulk commands.
 // Oversized requests must be refused. Valid ones must succeed or be refused for load, without any effect, and at least
-// one must succeed. However, memcached requests may all time out if one takes a tenth of its timeout on an idle ring.
+// one must succeed. However, requests of Go clients may also time out, and those of memcached clients may all do so.
 // Uploads that still wait after 6 s are abandoned. These scenarios need root, and fail if they cannot limit the memory.
 //
 // # Versions and exit codes

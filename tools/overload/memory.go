@@ -20,7 +20,8 @@ type validity int
 
 const (
 	valid     validity = iota // serve them, or refuse some for load
-	slow                      // the same, but they may also all time out; see errSlow
+	queued                    // the same, but some may time out
+	slow                      // the same, but they may all time out
 	oversized                 // refuse them all
 	doubtful                  // either, because no documented limit says whether they fit
 )
@@ -164,11 +165,11 @@ func runMemory(ctx context.Context, r *ring, l heavyLoad, connections int, v val
 		return "", errors.Join(r.running(), err)
 	}
 	addrs := r.addrs(draw{protocol: l.protocol})[:1]
-	// The timeout of memcached, a tenth of the others, can be too short for a large value even on an idle ring.
-	if v == valid && l.protocol == "memcached" {
-		if err := checkIdle(ctx, workload{request: l.request, addrs: addrs, timeout: memcachedTimeout}); err != nil {
-			v = slow
-		}
+	switch {
+	case v == valid && l.protocol == "memcached": // its timeout is about as long as one large value takes
+		v = slow
+	case v == valid && l.protocol == "go": // a server cannot refuse a message that waits unread for memory
+		v = queued
 	}
 	res, err := l.runBesideLight(ctx, r, func(ctx context.Context) (tally, error) {
 		heavy := newCrowd(ctx, l.request, addrs, connections)
@@ -188,9 +189,6 @@ func runMemory(ctx context.Context, r *ring, l heavyLoad, connections int, v val
 		return heavy.close(), err
 	})
 	measured := res.String()
-	if v == slow {
-		measured += " | the heavy requests may time out, because they are slow on the idle ring"
-	}
 	if err != nil {
 		return measured, err
 	}
@@ -211,7 +209,7 @@ func (v validity) judge(t tally) error {
 	// Redis closes the connection of a large command that it refuses as busy.
 	unexpected := t.counts[other] + max(0, t.counts[disconnected]-t.counts[busy])
 	if v == valid {
-		unexpected += t.counts[unknown]
+		unexpected += t.counts[unknown] + t.counts[timedOut]
 	}
 	return errors.Join(
 		require(unexpected == 0, "%d errors that are not refusals", unexpected),

@@ -21,12 +21,13 @@ const (
 	overloaded        // a definite refusal
 	busy              // a definite refusal for lack of memory or time, which only the memory scenarios accept
 	unknown           // the request may have taken effect
+	timedOut          // the Go client has given up on a request without an effect
 	disconnected      // the connection broke before the reply
 	other
 	kinds
 )
 
-var kindNames = [kinds]string{"ok", "overloaded", "busy", "unknown", "disconnected", "other"}
+var kindNames = [kinds]string{"ok", "overloaded", "busy", "unknown", "timed out", "disconnected", "other"}
 
 // An outcome is the result of a request. The zero value is a success.
 type outcome struct {
@@ -57,6 +58,8 @@ func failure(text string) outcome {
 		return outcome{overloaded, text}
 	case busyText.MatchString(text):
 		return outcome{busy, text}
+	case strings.Contains(text, "no response in time"):
+		return outcome{timedOut, text}
 	}
 	return outcome{other, text}
 }
