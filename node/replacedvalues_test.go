@@ -473,3 +473,63 @@ func TestSmallWriteBesideLargeOnes(t *testing.T) {
 		}
 	})
 }
+
+// A turn that has waited for memory takes the later writes of its hash tag along.
+func TestBusyTagDoesNotWaitForEachWrite(t *testing.T) {
+	const writers, writes = 40, 200
+	inBigValueRing(t, func(r *bigValueRing) {
+		owner := r.procs[0]
+		keys := r.fill(owner, writers+1, 1)
+		tag := keys[writers][:len(keys[writers])-1]
+		overwrite := func() {
+			var ops []node.Op
+			for i := range writes {
+				ops = append(ops, node.Op{Kind: node.OpPut, Key: fmt.Appendf(nil, "%sx%d", tag, i), Value: make([]byte, 10<<10)})
+			}
+			ctx, cancel := context.WithTimeout(r.t.Context(), time.Second)
+			defer cancel()
+			answers := owner.DoBatch(ctx, ops)
+			if i := slices.IndexFunc(answers, func(a node.Answer) bool { return a.Err != nil }); i >= 0 {
+				r.t.Errorf("write %d: %v", i, answers[i].Err)
+			}
+		}
+		overwrite()
+		r.delayWrites(20 * time.Millisecond)
+		var others sync.WaitGroup
+		var stop atomic.Bool
+		big := make([]byte, bigValueBytes)
+		for _, key := range keys[:writers] {
+			others.Go(func() {
+				for !stop.Load() {
+					owner.DoBatch(r.t.Context(), []node.Op{{Kind: node.OpPut, Key: key, Value: big}})
+				}
+			})
+		}
+		time.Sleep(50 * time.Millisecond)
+		overwrite()
+		stop.Store(true)
+		others.Wait()
+	})
+}
+
+func TestEarlierStallRefusesNoWrites(t *testing.T) {
+	inBigValueRing(t, func(r *bigValueRing) {
+		owner := r.procs[0]
+		keys := r.fill(owner, 65, 1)
+		r.delayWrites(1500 * time.Millisecond)
+		r.do(owner, node.Op{Kind: node.OpDelete, Key: keys[0]})
+		r.delayWrites(5 * time.Millisecond)
+		time.Sleep(10 * time.Second)
+		var all sync.WaitGroup
+		for _, key := range keys[1:] {
+			all.Go(func() {
+				ctx, cancel := context.WithTimeout(r.t.Context(), time.Second)
+				defer cancel()
+				if err := owner.DoBatch(ctx, []node.Op{{Kind: node.OpDelete, Key: key}})[0].Err; err != nil {
+					r.t.Error(err)
+				}
+			})
+		}
+		all.Wait()
+	})
+}

@@ -35,6 +35,7 @@ import (
 // turnValues is what a turn has taken from the budgets.
 type turnValues struct {
 	neededBytes, spareBytes int
+	credit                  int       // charged as needed bytes, for the later jobs of a turn that has waited
 	neededSince             time.Time // when neededBytes were first charged
 	inherited               *turn     // the previous turn, whose values this turn holds until it has written their keys
 }
@@ -57,7 +58,7 @@ func (t *turn) useLatest(j *job) (*cell, error) {
 		// A large value would be dropped at once. A burst of such reads would leave no CPU time for the writes.
 		size, _ = t.server.sizeBound(j.place, j.Key)
 	}
-	if size < largeValue {
+	if size < largeValue || size <= t.credit {
 		if err := t.load(c, j.place, j.Key); err != nil {
 			return nil, err
 		}
@@ -123,6 +124,11 @@ func (t *turn) tryHold(bytes int) bool {
 	if bytes < largeValue {
 		return true
 	}
+	if bytes <= t.credit {
+		t.credit -= bytes
+		t.addNeeded(bytes)
+		return true
+	}
 	held := t.server.values.needed.hold(bytes, t.server.replica.ValueBudget(), nil)
 	if held {
 		t.addNeeded(bytes)
@@ -146,23 +152,29 @@ func (t *turn) awaitRoom(bytes int) error {
 	}
 	t.yield()
 	s, j := t.server, t.jobs[0]
+	// Without room for the later jobs, a busy hash tag would rejoin the line for each write.
+	credit := max(min(int64(bytes)*int64(len(t.jobs)-1), int64(maxBatchBytes-bytes)), 0)
+	wanted, began := bytes+int(credit), s.Steady()
 	patience := s.Context
 	if left, limited := j.timeLeft(); limited {
 		var cancel context.CancelFunc
 		patience, cancel = s.Runtime.WithTimeout(s.Context, left-left/10) // the refusal must arrive in time
 		defer cancel()
 	}
-	if err := s.awaitValues(patience, &s.values.needed, bytes); err != nil {
+	if err := s.awaitValues(patience, &s.values.needed, wanted); err != nil {
 		if s.Context.Err() != nil {
 			return err
 		}
 		return j.unstarted(contract.ErrNoTime)
 	}
-	if left, limited := j.timeLeft(); limited && left < 2*time.Duration(s.values.holdTime.Load()) {
-		s.releaseValues(&s.values.needed, bytes)
+	// A short wait shows that the other turns are quick now, whatever a stall has once done to holdTime.
+	expected := min(time.Duration(s.values.holdTime.Load()), s.Steady().Sub(began))
+	if left, limited := j.timeLeft(); limited && left < 2*expected {
+		s.releaseValues(&s.values.needed, wanted)
 		return j.unstarted(contract.ErrNoTime)
 	}
 	t.addNeeded(bytes)
+	t.credit += int(credit)
 	return nil
 }
 
@@ -327,7 +339,7 @@ func (t *turn) releaseOwnValues() {
 	if t.neededBytes > 0 {
 		s.values.noteHold(s.Steady().Sub(t.neededSince))
 	}
-	s.releaseValues(&s.values.needed, t.neededBytes)
+	s.releaseValues(&s.values.needed, t.neededBytes+t.credit)
 }
 
 // backlogged reports whether the owner holds too many records for a replica that has not responded.
