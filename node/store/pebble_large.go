@@ -9,26 +9,23 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// This file limits the memory that Pebble needs for large records, and keeps them from stalling the writes of small ones.
+// This file limits the memory that Pebble needs for large records, and keeps them from stalling other batches.
 
 const (
 	// largeBytes is the size from which a record or a batch counts as large.
 	largeBytes = 256 << 10
 	// minSublevels is a depth of level 0 at which Pebble is certain to compact it.
 	minSublevels = 4
-	// maxLargeWait ends each wait of a write if flushes or compactions fail.
+	// maxLargeWait ends the waits of a write if flushes or compactions fail.
 	maxLargeWait = 2 * time.Second
 )
 
 // awaitLevel0 delays the write of a record of that size while level 0 has many sublevels. Every iterator and compaction
 // holds a block of each sublevel in memory, and a block is as large as its largest record. Pebble's own limit of 100
 // sublevels suits small records, but would let one iterator take all the memory of a server.
-func (p *Pebble) awaitLevel0(recordBytes int) {
-	if recordBytes < largeBytes {
-		return
-	}
+func (p *Pebble) awaitLevel0(recordBytes int, began time.Time) {
 	limit := max(int(usualMemTables*p.opts.MemTableBytes)/recordBytes, minSublevels)
-	for began := time.Now(); p.sublevels() >= limit && time.Since(began) < maxLargeWait; {
+	for p.sublevels() >= limit && time.Since(began) < maxLargeWait {
 		time.Sleep(10 * time.Millisecond)
 	}
 }
@@ -36,12 +33,12 @@ func (p *Pebble) awaitLevel0(recordBytes int) {
 // reserveMemTables delays a batch of the given size until the memtables have room for it. It returns the bytes that the
 // caller must subtract from p.reservedBytes after the commit. Otherwise Pebble would stall the batch inside its commit
 // pipeline, where every small write would wait behind it, and behind all large batches that have arrived earlier.
-func (p *Pebble) reserveMemTables(bytes int) (reserved int64) {
+func (p *Pebble) reserveMemTables(bytes int, began time.Time) (reserved int64) {
 	reserved = int64(bytes)
 	if reserved >= p.opts.MemTableBytes/2 { // Pebble queues such a batch for a flush, and starts a new memtable
 		reserved += p.opts.MemTableBytes
 	}
-	for began := time.Now(); time.Since(began) < maxLargeWait; {
+	for time.Since(began) < maxLargeWait {
 		others := p.reservedBytes.Load()
 		if int64(p.db.Metrics().MemTable.Size)+others >= (maxMemTables-1)*p.opts.MemTableBytes {
 			time.Sleep(5 * time.Millisecond)
