@@ -9,7 +9,7 @@ import (
 // One command can have a million keys. If it took its room from the main lane, every other client would wait until it
 // ends. Large commands therefore wait for each other in a lane of their own, which is a second Admission. A command
 // keeps its ticket until it ends, because one that waited between its parts could time out half applied. It executes in
-// parts whose size follows the lane's limit, so the queues at the owners stay as short as with small commands.
+// parts whose size follows the lane's limit, which keeps the queues at the owners short, unless it would then end too late.
 
 // bulkCost is the least cost of a command in the bulk lane. That is 256 small writes, or a value of 512 KiB.
 const bulkCost = 256 * Write
@@ -60,7 +60,6 @@ type Parts struct {
 	taken    atomic.Bool
 
 	left       int // operations from the start of the current part on
-	least      int // the size that the parts need to end in time
 	began, end time.Time
 }
 
@@ -82,7 +81,7 @@ func TakeParts(ctx context.Context) *Parts {
 		return nil
 	}
 	if deadline, ok := ctx.Deadline(); ok {
-		s.end = deadline.Add(-time.Until(deadline) / 2)
+		s.end = deadline.Add(-time.Until(deadline) / 3)
 	}
 	return s
 }
@@ -96,8 +95,9 @@ func (s *Parts) Next(left int) (size int) {
 	defer lane.mu.Unlock()
 	if done, took := s.left-left, now.Sub(s.began); done > 0 {
 		// A slow disk can cause a latency that small parts do not cure. The command must still end in time.
-		partsLeft := max(s.end.Sub(now)/max(took, 1), 1)
-		s.least = max(s.least, int(time.Duration(left)/partsLeft))
+		if !s.end.IsZero() {
+			size = int(time.Duration(left) / max(s.end.Sub(now)/max(took, 1), 1))
+		}
 
 		cost := max(Cost(int64(p.spent)*int64(done)/int64(s.left)), 1)
 		p.spent = max(p.spent-cost, 1)
@@ -108,7 +108,7 @@ func (s *Parts) Next(left int) (size int) {
 	}
 	share := min(lane.limiter.limit/Cost(max(lane.open, 1)), p.spent)
 	s.left, s.began = left, now
-	return max(int(int64(left)*int64(share)/int64(p.spent)), s.least, 1)
+	return max(int(int64(left)*int64(share)/int64(p.spent)), size, 1)
 }
 
 // renew records that a part of the ticket's work has ended, and starts a new lease. The caller holds the lock.

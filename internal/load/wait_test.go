@@ -139,9 +139,9 @@ func TestForwardedOperationsShortenTheQueue(t *testing.T) {
 func TestBulkCommandEndsInTime(t *testing.T) {
 	const ops, timeout = 20_000, 4500 * time.Millisecond
 	for _, test := range []struct{ tolerance, latency, most time.Duration }{
-		{minTolerance, 150 * time.Millisecond, timeout * 2 / 3},
+		{minTolerance, 150 * time.Millisecond, timeout * 5 / 6},
 		{maxTolerance, 150 * time.Millisecond, timeout / 3},
-		{maxTolerance, 500 * time.Millisecond, timeout * 2 / 3},
+		{maxTolerance, 500 * time.Millisecond, timeout * 5 / 6},
 	} {
 		raced.Bubble(t, func(t *testing.T) {
 			p := Pipeline{Client: new(Admission).NewClient(test.tolerance)}
