@@ -31,6 +31,7 @@ type Admission struct {
 	distance distance
 
 	bulk, parent *Admission // the bulk lane, and in that lane the main one; see bulk.go
+	paused       bool       // see pauseAfter
 
 	// expressBonus widens the express lane while most of its work is quick. Otherwise all clients share the bottleneck,
 	// and the lane would only favor those that were lucky.
@@ -136,7 +137,7 @@ func (a *Admission) used() usage {
 // hasRoom reports whether the main lane admits a request. Its size does not matter, so small requests cannot starve it.
 func (a *Admission) hasRoom() bool {
 	u := a.used()
-	return u.main < a.limiter.limit || u.tickets < minTickets && !a.runsAlone(u)
+	return !a.paused && (u.main < a.limiter.limit || u.tickets < minTickets && !a.runsAlone(u.main))
 }
 
 // share returns how much room one request gets if room is short. Each client then has a turn within about four times the
@@ -252,6 +253,9 @@ func (t *Ticket) release(done Cost) {
 	c.active = now
 	if done > 0 {
 		t.measure(min(done, maxCost), now)
+	}
+	if a.runsAlone(done) && len(a.queue.waiters) > 0 {
+		a.pauseAfter(now - t.began)
 	}
 	*t = Ticket{}
 	a.admitWaiters(now)

@@ -45,10 +45,32 @@ func (c *Client) inBulkLane() *Client {
 	return c.bulk
 }
 
-// runsAlone reports whether the bulk lane is occupied by one huge command, beside which no other may start. A huge value
-// cannot be divided, and two of them would delay the commits at their owners beyond a short timeout.
-func (a *Admission) runsAlone(u usage) bool {
-	return a.parent != nil && a.limiter.tolerance <= minTolerance && u.main >= maxCost/4
+// A huge value cannot be divided, and delays all commits at its replicas. While some client has a short timeout, the bulk
+// lane therefore runs one huge command at a time. The lanes of all servers together can still be too much, so a lane
+// also pauses after such a command, for as long as that has exceeded hugeLatency.
+const (
+	hugeCost    = maxCost / 4 // a value of 2 MiB
+	hugeLatency = 100 * time.Millisecond
+)
+
+// runsAlone reports whether work of that cost keeps other work out of the lane.
+func (a *Admission) runsAlone(cost Cost) bool {
+	return a.parent != nil && a.limiter.tolerance <= minTolerance && cost >= hugeCost
+}
+
+// pauseAfter closes the lane for a while, if a huge command has been slow. The caller holds the lock.
+func (a *Admission) pauseAfter(took time.Duration) {
+	pause := min(took-a.limiter.base-hugeLatency, lease)
+	if pause <= 0 || a.paused {
+		return
+	}
+	a.paused = true
+	time.AfterFunc(pause, func() {
+		now := a.lock()
+		defer a.mu.Unlock()
+		a.paused = false
+		a.admitWaiters(now)
+	})
 }
 
 // inBulkLane reports whether the ticket has room in the bulk lane.

@@ -203,3 +203,18 @@ func TestEarlierBurstIsNoLastingOverload(t *testing.T) {
 		}
 	})
 }
+
+func TestLanePausesAfterASlowHugeValue(t *testing.T) {
+	for took, pause := range map[time.Duration]time.Duration{hugeLatency: 0, 3 * hugeLatency: 2 * hugeLatency} {
+		raced.Bubble(t, func(t *testing.T) {
+			c := new(Admission).NewClient(minTolerance)
+			first, _ := c.Lane(hugeCost).TryAcquire(hugeCost)
+			time.AfterFunc(took, first.Release)
+			began := time.Now()
+			_, err := c.Lane(hugeCost).Acquire(t.Context(), hugeCost, hugeCost, time.Time{})
+			if waited := time.Since(began); err != nil || waited != took+pause {
+				t.Errorf("after a value that took %v, the next got %v after %v", took, err, waited)
+			}
+		})
+	}
+}

@@ -58,7 +58,7 @@ func failure(text string) outcome {
 		return outcome{overloaded, text}
 	case busyText.MatchString(text):
 		return outcome{busy, text}
-	case strings.Contains(text, "no response in time"):
+	case strings.Contains(text, "no response in time"), strings.Contains(text, "not sent in time"):
 		return outcome{timedOut, text}
 	}
 	return outcome{other, text}
