@@ -81,7 +81,7 @@ func (c *command) checkRuns() {
 
 // checkOutcome checks the error, if any, with which a program has ended.
 func (c *command) checkOutcome() {
-	if c.large && errors.Is(c.Err, node.ErrInvalid) && c.all.r.s.hasDowngrades() {
+	if c.large && errors.Is(c.Err, node.ErrInvalid) && c.all.r.s.hasFault(faultDowngrade) {
 		return
 	}
 	for _, never := range []error{errReply, node.ErrCorrupt, node.ErrInvalid, node.ErrApart, program.ErrMalformed, program.ErrPanic} {

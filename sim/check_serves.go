@@ -25,9 +25,6 @@ const (
 	maxElections = 4
 )
 
-// bearableFaults are the faults during which the check applies. All others can delay a request without limit.
-var bearableFaults = []string{FaultPartition, FaultOneWay, FaultCut, FaultBridge, FaultMute, FaultDeaf, faultReject, FaultPause, FaultCrash}
-
 // servesCheck is the state of Checks.Serves. It divides a run into periods, in which no fault starts or ends, and no
 // server joins or stops.
 type servesCheck struct {

@@ -22,6 +22,9 @@
 // Some methods of node.Process wait for other servers. Call those methods only inside [Host.Go] or [Host.Call], which
 // run a task on the server's host. A host's tasks end if the host crashes.
 //
+// A new kind of fault needs a Fault constant, a function that starts it, and a row in the table in faults_kinds.go. The
+// row has everything that the validation and the run need to know about the kind.
+//
 // A World and everything that belongs to it must be used by one goroutine at a time. Worlds share no state, so several
 // can run in parallel.
 package sim

@@ -69,43 +69,33 @@ func (r *runner) startFaults() {
 	}
 }
 
+// injection is one occurrence of a fault.
+type injection struct {
+	Fault
+	hosts   []*Host // the selected servers
+	rng     *Rand
+	hit     func()  // counts a server as affected, for the kinds that take effect later
+	emptied *Effect // nil unless disks are to be emptied
+}
+
 // inject starts a fault and schedules its end.
 func (r *runner) inject(f Fault, rng *Rand, effects *faultEffects) {
-	hosts := r.victims(f, rng)
-	hit := effects.occur(max(len(hosts), len(f.Nodes), f.Count))
+	kind, hosts := f.kind(), r.victims(f, rng)
+	in := injection{f, hosts, rng, effects.occur(max(len(hosts), len(f.Nodes), f.Count)), effects.emptied}
 	for range r.immediateHits(f, hosts) {
-		hit()
+		in.hit()
 	}
-	if f.Kind == FaultScramble {
-		r.scramble(f, rng)
+	if kind.instant {
+		kind.start(r, in)
 		return
 	}
-	if f.Kind == faultCorrupt {
-		r.corruptDisks(hosts, rng, hit)
-		return
-	}
-	begins := map[string]func(f Fault, hosts []*Host, rng *Rand) (end func()){
-		FaultPartition: r.partition, FaultOneWay: r.mute, FaultLoss: r.lose, FaultDuplicate: r.duplicate,
-		FaultSlow: r.slow, FaultDisk: r.slowDisks, FaultFull: r.fillDisks, FaultPause: r.pause, FaultClock: r.setClocks,
-		FaultLate: r.delayRequests, FaultStall: r.stall, FaultCut: r.cutLinks, FaultBridge: r.bridge, FaultMute: r.blockOutbound, FaultDeaf: r.blockInbound,
-		faultDowngrade: r.downgrade, faultReject: r.reject,
-	}
-	// With no member to draw, a partition splits all machines in halves, which tests a ring that restarts divided.
-	drawnPartition := f.Kind == FaultPartition && (f.Count > 0 || f.Share > 0)
 	end := func() {}
-	switch {
-	case f.selects() && len(hosts) == 0 && !drawnPartition: // several kinds would take an empty list for all servers
-	case f.Kind == FaultCrash:
-		end = r.crashHosts(f, hosts, effects.emptied)
-	case f.Kind == FaultRolling:
-		end = r.rollingRestart(f, hosts, effects.emptied)
-	case f.Kind == FaultRollback:
-		end = r.rollBack(f, hosts, hit)
-	default:
-		end = r.crashDuring(f, hosts, begins[f.Kind](f, hosts, rng))
+	// If the selected servers are missing, the fault does not start, because an empty list often means all servers.
+	if len(hosts) > 0 || !f.selects() || kind.halves && (f.Count > 0 || f.Share > 0) {
+		end = r.crashDuring(in, kind.start(r, in))
 	}
 	unbearable := 1
-	if slices.Contains(bearableFaults, f.Kind) {
+	if kind.bearable {
 		unbearable = 0
 	}
 	r.faults.unbearable += unbearable
@@ -113,13 +103,13 @@ func (r *runner) inject(f Fault, rng *Rand, effects *faultEffects) {
 	if len(hosts) == 1 {
 		number, note = hosts[0].Number(), ""
 	}
-	if f.Kind != FaultCrash { // of which the hosts concerned tell themselves
+	if !kind.ownEvents {
 		r.event(f.Kind, number, note)
 	}
 	ended := func() {
 		end()
 		r.faults.unbearable -= unbearable
-		if f.Kind != FaultCrash {
+		if !kind.ownEvents {
 			r.event(f.Kind+"-end", number, note)
 		}
 	}
@@ -165,22 +155,13 @@ func (r *runner) victims(f Fault, rng *Rand) []*Host {
 			}
 		}
 	case count > 0:
-		hosts = r.draw(r.effectiveCount(f.Kind, count), rng.Uint64())
+		kind := f.kind()
+		if kind.spares > 0 {
+			count = min(count, len(r.remaining())-kind.spares)
+		}
+		hosts = r.draw(max(1, kind.least, count), rng.Uint64())
 	}
 	return hosts
-}
-
-// effectiveCount adjusts a number of random victims with which a fault would separate no servers.
-func (r *runner) effectiveCount(kind string, count int) int {
-	switch kind {
-	case FaultCut:
-		return max(count, 2)
-	case FaultPartition, faultReject:
-		return max(1, min(count, len(r.remaining())-1))
-	case FaultBridge:
-		return max(1, min(count, len(r.remaining())-2))
-	}
-	return count
 }
 
 // remaining returns the numbers of the hosts whose servers run or will return.
@@ -195,8 +176,8 @@ func (r *runner) remaining() []int {
 }
 
 // stall keeps the programs that run on hosts from finishing.
-func (r *runner) stall(_ Fault, hosts []*Host, _ *Rand) func() {
-	s := &slowness{hosts: hosts}
+func (r *runner) stall(f injection) func() {
+	s := &slowness{hosts: f.hosts}
 	r.faults.stalls = append(r.faults.stalls, s)
 	return func() { r.faults.stalls = slices.DeleteFunc(r.faults.stalls, func(o *slowness) bool { return o == s }) }
 }
@@ -206,10 +187,10 @@ func (r *runner) stalled(h *Host) bool {
 }
 
 // mute makes the messages of hosts vanish.
-func (r *runner) mute(_ Fault, hosts []*Host, _ *Rand) func() {
+func (r *runner) mute(f injection) func() {
 	add := func(n int32) {
 		r.faults.mutes += int(n)
-		for _, h := range hosts {
+		for _, h := range f.hosts {
 			st := &r.hosts[h.Number()]
 			st.mutes += n
 			r.w.Net().Mute(h, st.mutes > 0)
@@ -223,12 +204,12 @@ func (r *runner) mute(_ Fault, hosts []*Host, _ *Rand) func() {
 }
 
 // lose sets how many messages are lost. Of several such faults the last that began counts.
-func (r *runner) lose(f Fault, _ []*Host, _ *Rand) func() {
+func (r *runner) lose(f injection) func() {
 	return setOverride(&r.faults.loss, f.Probability, r.s.Network.Loss, r.w.Net().SetLoss)
 }
 
 // duplicate sets how many requests arrive twice.
-func (r *runner) duplicate(f Fault, _ []*Host, _ *Rand) func() {
+func (r *runner) duplicate(f injection) func() {
 	return setOverride(&r.faults.duplicate, f.Probability, r.s.Network.Duplicate, r.w.Net().SetDuplicate)
 }
 
@@ -247,22 +228,22 @@ func setOverride(all *[]*override, probability, normal float64, set func(p float
 }
 
 // slow makes the messages of hosts take longer.
-func (r *runner) slow(f Fault, hosts []*Host, _ *Rand) func() {
-	return r.slowDown(&r.faults.slow, f, hosts, (*Host).SetSlow)
+func (r *runner) slow(f injection) func() {
+	return r.slowDown(&r.faults.slow, f.Factor, f.hosts, (*Host).SetSlow)
 }
 
 // slowDisks makes the synced writes of hosts take longer.
-func (r *runner) slowDisks(f Fault, hosts []*Host, _ *Rand) func() {
-	return r.slowDown(&r.faults.slowDisks, f, hosts, func(h *Host, factor float64) {
+func (r *runner) slowDisks(f injection) func() {
+	return r.slowDown(&r.faults.slowDisks, f.Factor, f.hosts, func(h *Host, factor float64) {
 		h.SetSlowDisk(factor)
 		h.expediteSyncs()
 	})
 }
 
 // fillDisks leaves no room on the disks of hosts.
-func (r *runner) fillDisks(_ Fault, hosts []*Host, _ *Rand) func() {
+func (r *runner) fillDisks(f injection) func() {
 	add := func(n int32) {
-		for _, h := range hosts {
+		for _, h := range f.hosts {
 			st := &r.hosts[h.Number()]
 			st.fills += n
 			h.SetFullDisk(st.fills > 0)
@@ -274,7 +255,7 @@ func (r *runner) fillDisks(_ Fault, hosts []*Host, _ *Rand) func() {
 
 // slowDown makes something take longer at hosts; at all hosts if none is hit. The factors of several such faults
 // multiply.
-func (r *runner) slowDown(all *[]*slowness, f Fault, hosts []*Host, set func(h *Host, factor float64)) func() {
+func (r *runner) slowDown(all *[]*slowness, by float64, hosts []*Host, set func(h *Host, factor float64)) func() {
 	if len(hosts) == 0 {
 		hosts = slices.Clone(r.w.Hosts())
 	}
@@ -289,7 +270,7 @@ func (r *runner) slowDown(all *[]*slowness, f Fault, hosts []*Host, set func(h *
 			set(h, factor)
 		}
 	}
-	s := &slowness{hosts, f.Factor}
+	s := &slowness{hosts, by}
 	*all = append(*all, s)
 	update()
 	return func() {
@@ -299,10 +280,10 @@ func (r *runner) slowDown(all *[]*slowness, f Fault, hosts []*Host, set func(h *
 }
 
 // pause makes processes stand still.
-func (r *runner) pause(_ Fault, hosts []*Host, _ *Rand) func() {
+func (r *runner) pause(f injection) func() {
 	var paused []*Host
 	var epochs []int32
-	for _, h := range hosts {
+	for _, h := range f.hosts {
 		if st := &r.hosts[h.Number()]; st.phase != phaseAway {
 			st.pauses++
 			h.Pause()
@@ -323,9 +304,9 @@ func (r *runner) pause(_ Fault, hosts []*Host, _ *Rand) func() {
 }
 
 // crashHosts crashes servers and restarts them when the fault ends.
-func (r *runner) crashHosts(f Fault, hosts []*Host, emptied *Effect) func() {
+func (r *runner) crashHosts(f injection) func() {
 	var down []*Host
-	for _, h := range hosts {
+	for _, h := range f.hosts {
 		if r.crash(h, f.Return != ReturnNew) {
 			down = append(down, h)
 		}
@@ -333,7 +314,7 @@ func (r *runner) crashHosts(f Fault, hosts []*Host, emptied *Effect) func() {
 	return func() {
 		for _, h := range down {
 			if f.Return == ReturnEmpty {
-				r.returnEmpty(h, nil, emptied)
+				r.returnEmpty(h, nil, f.emptied)
 			} else {
 				r.comeBack(h, f.Return)
 			}
@@ -343,16 +324,16 @@ func (r *runner) crashHosts(f Fault, hosts []*Host, emptied *Effect) func() {
 
 // setClocks makes the clocks of hosts wrong, or all clocks if there are no hosts. If several faults affect a clock, the
 // one that began last applies.
-func (r *runner) setClocks(f Fault, hosts []*Host, _ *Rand) func() {
-	if len(hosts) == 0 {
-		hosts = slices.Clone(r.w.Hosts())
+func (r *runner) setClocks(f injection) func() {
+	if len(f.hosts) == 0 {
+		f.hosts = slices.Clone(r.w.Hosts())
 	}
-	c := &clockFault{hosts: hosts, began: r.w.Now(), offset: f.Offset, drift: f.Drift}
+	c := &clockFault{hosts: f.hosts, began: r.w.Now(), offset: f.Offset, drift: f.Drift}
 	r.faults.clocks = append(r.faults.clocks, c)
-	r.updateClocks(hosts)
+	r.updateClocks(f.hosts)
 	return func() {
 		r.faults.clocks = slices.DeleteFunc(r.faults.clocks, func(o *clockFault) bool { return o == c })
-		r.updateClocks(hosts)
+		r.updateClocks(f.hosts)
 	}
 }
 

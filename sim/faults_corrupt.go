@@ -16,15 +16,16 @@ import (
 
 // corruptDisks gives each host one corrupt block. Most blocks wait for the next crash, stop or start of any server,
 // because a recovery reads cold data, and has fewer replicas to spare.
-func (r *runner) corruptDisks(hosts []*Host, rng *Rand, hit func()) {
-	for _, h := range hosts {
-		corrupt := func() { r.corruptBlock(h, rng, hit) }
-		if rng.chance(0.75) && r.s.hasRecoveries() {
+func (r *runner) corruptDisks(f injection) func() {
+	for _, h := range f.hosts {
+		corrupt := func() { r.corruptBlock(h, f.rng, f.hit) }
+		if f.rng.chance(0.75) && r.s.hasRecoveries() {
 			r.faults.corruptions = append(r.faults.corruptions, corrupt)
 		} else {
 			corrupt()
 		}
 	}
+	return nil
 }
 
 // recoveryBegins injects the corrupt blocks that were waiting for a recovery.

@@ -1,6 +1,9 @@
 package sim
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // faultEffects counts what one entry of Scenario.Faults does.
 type faultEffects struct {
@@ -10,16 +13,8 @@ type faultEffects struct {
 }
 
 func (r *runner) newFaultEffects(i int, f Fault) *faultEffects {
-	reason := "the selected servers were missing or down"
-	switch f.Kind {
-	case FaultPartition, faultReject, FaultBridge, FaultCut, FaultScramble:
-		reason = "the selected servers were missing, or the ring had too few servers"
-	case FaultRollback:
-		reason = "the server was missing or down, or the guarantees do not cover its rollback"
-	case faultCorrupt:
-		reason = "the server was missing or had no records, or the block still waited for a crash or start"
-	}
-	if f.needsData() && !r.s.hasData() {
+	reason := cmp.Or(f.kind().missed, "the selected servers were missing or down")
+	if f.kind().needsData && !r.s.hasData() {
 		reason = "the servers store no keys"
 	}
 	e := &faultEffects{occurrences: r.newEffect("faults", i, f.Kind, reason)}
@@ -33,11 +28,6 @@ func (r *runner) newFaultEffects(i int, f Fault) *faultEffects {
 		e.emptied = r.newEffect("faults", i, "emptied disks", "a key would have lost its quorum for good")
 	}
 	return e
-}
-
-// needsData reports whether the fault affects only servers that store keys.
-func (f Fault) needsData() bool {
-	return f.Kind == FaultDisk || f.Kind == FaultFull || f.Kind == FaultLate
 }
 
 // occur counts an occurrence as due. It returns a function to call for each server that the occurrence affects.
@@ -61,27 +51,15 @@ func (e *faultEffects) occur(servers int) (hit func()) {
 // immediateHits returns how many of its selected servers a fault affects when it begins, or 1 for an effective fault
 // that selects none.
 func (r *runner) immediateHits(f Fault, hosts []*Host) int {
+	kind := f.kind()
 	hits := len(slices.DeleteFunc(slices.Clone(hosts), func(h *Host) bool {
-		needsProcess := f.Kind == FaultCrash || f.Kind == FaultPause
-		return r.goneForGood(h.Number()) || needsProcess && r.hosts[h.Number()].phase == phaseAway
+		return r.goneForGood(h.Number()) || kind.needsProcess && r.hosts[h.Number()].phase == phaseAway
 	}))
 	if !f.selects() {
 		hits = 1
 	}
-	effective := !f.needsData() || r.s.hasData()
-	switch f.Kind {
-	case FaultRollback, faultCorrupt: // these take effect later
-		effective = false
-	case FaultPartition, faultReject:
-		effective = len(r.remaining()) > hits
-	case FaultBridge:
-		effective = len(r.remaining()) > hits+1
-	case FaultCut:
-		effective = hits > 1 || !f.selects() && len(r.remaining()) > 1
-	case FaultScramble:
-		effective = r.oracle.Len() > 1
-	}
-	if !effective {
+	tooFew := kind.spares > 0 && len(r.remaining()) < hits+kind.spares
+	if tooFew || kind.deferred || kind.needsData && !r.s.hasData() || kind.effective != nil && !kind.effective(r, f, hits) {
 		return 0
 	}
 	return hits

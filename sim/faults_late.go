@@ -27,9 +27,9 @@ func (l *lateRequests) delay(c *call) time.Duration {
 }
 
 // delayRequests starts a FaultLate.
-func (r *runner) delayRequests(f Fault, _ []*Host, rng *Rand) func() {
+func (r *runner) delayRequests(f injection) func() {
 	late := &r.w.net.late
-	late.rand = rng
+	late.rand = f.rng
 	return setOverride(&r.faults.late, f.Probability, 0, func(p float64) { late.probability = p })
 }
 

@@ -17,8 +17,8 @@ func positions(hosts []*Host) map[int]int {
 }
 
 // cutLinks cuts links among the given hosts, or among all hosts if the fault selects none.
-func (r *runner) cutLinks(f Fault, hosts []*Host, rng *Rand) func() {
-	index, draw, all := positions(hosts), rng.Uint64(), !f.selects()
+func (r *runner) cutLinks(f injection) func() {
+	index, draw, all := positions(f.hosts), f.rng.Uint64(), !f.selects()
 	// rank gives each link a fixed random number, so that hosts that join later need no special treatment.
 	rank := func(a, b int) float64 {
 		link := uint64(min(a, b))<<32 | uint64(max(a, b))
@@ -27,7 +27,7 @@ func (r *runner) cutLinks(f Fault, hosts []*Host, rng *Rand) func() {
 	ends := r.members
 	if !all {
 		ends = nil
-		for _, h := range hosts {
+		for _, h := range f.hosts {
 			ends = append(ends, h.Number())
 		}
 	}
@@ -71,9 +71,9 @@ func cutLimit(numbers []int, rank func(a, b int) float64, probability float64) f
 
 // bridge splits the other members into two sides of equal size, which reach only their own side and the bridges. A host
 // that is not a member yet gets its side from its number.
-func (r *runner) bridge(_ Fault, bridges []*Host, rng *Rand) func() {
-	isBridge := positions(bridges)
-	others := slices.DeleteFunc(r.draw(len(r.members), rng.Uint64()), func(h *Host) bool { return slices.Contains(bridges, h) })
+func (r *runner) bridge(f injection) func() {
+	isBridge := positions(f.hosts)
+	others := slices.DeleteFunc(r.draw(len(r.members), f.rng.Uint64()), func(h *Host) bool { return slices.Contains(f.hosts, h) })
 	index := positions(others)
 	side := func(number int) int {
 		if i, ok := index[number]; ok {
@@ -89,8 +89,8 @@ func (r *runner) bridge(_ Fault, bridges []*Host, rng *Rand) func() {
 }
 
 // blockOutbound makes the calls of hosts fail. The hosts still answer calls.
-func (r *runner) blockOutbound(_ Fault, hosts []*Host, _ *Rand) func() {
-	index := positions(hosts)
+func (r *runner) blockOutbound(f injection) func() {
+	index := positions(f.hosts)
 	return r.w.net.BlockCalls(func(from, _ int) bool {
 		_, affected := index[from]
 		return affected
@@ -98,8 +98,8 @@ func (r *runner) blockOutbound(_ Fault, hosts []*Host, _ *Rand) func() {
 }
 
 // blockInbound makes the calls to hosts fail. The hosts still get the responses to their own calls.
-func (r *runner) blockInbound(_ Fault, hosts []*Host, _ *Rand) func() {
-	index := positions(hosts)
+func (r *runner) blockInbound(f injection) func() {
+	index := positions(f.hosts)
 	return r.w.net.BlockCalls(func(_, to int) bool {
 		_, affected := index[to]
 		return affected
@@ -108,12 +108,12 @@ func (r *runner) blockInbound(_ Fault, hosts []*Host, _ *Rand) func() {
 
 // crashDuring schedules the crash of Fault.CrashAfter. It returns a function that ends the fault, by calling end, and
 // then restarts the server.
-func (r *runner) crashDuring(f Fault, hosts []*Host, end func()) func() {
-	if f.CrashAfter == 0 || len(hosts) == 0 {
+func (r *runner) crashDuring(f injection, end func()) func() {
+	if f.CrashAfter == 0 || len(f.hosts) == 0 {
 		return end
 	}
 	restart := func() {}
-	cancel := r.w.At(r.w.Now()+f.CrashAfter, func() { restart = r.crashHosts(f, hosts[:1], nil) })
+	cancel := r.w.At(r.w.Now()+f.CrashAfter, func() { restart = r.crashHosts(injection{hosts: f.hosts[:1]}) })
 	return func() {
 		cancel()
 		end()

@@ -13,14 +13,14 @@ type partition struct {
 }
 
 // partition divides the hosts: those hit from the rest, or all at random by shares.
-func (r *runner) partition(f Fault, hosts []*Host, rng *Rand) func() {
-	p := &partition{shares: f.Shares, rand: rng}
-	if len(hosts) == 0 && len(f.Shares) == 0 {
+func (r *runner) partition(f injection) func() {
+	p := &partition{shares: f.Shares, rand: f.rng}
+	if len(f.hosts) == 0 && len(f.Shares) == 0 {
 		p.shares = []float64{0.5, 0.5}
 	}
 	for i := range r.hosts {
 		part := p.draw()
-		if slices.ContainsFunc(hosts, func(h *Host) bool { return h.Number() == i }) {
+		if slices.ContainsFunc(f.hosts, func(h *Host) bool { return h.Number() == i }) {
 			part = 1
 		}
 		p.part = append(p.part, part)

@@ -77,23 +77,23 @@ func (r *runner) allPromises() [][]node.Promise {
 const rollingPoll = 100 * time.Millisecond
 
 // rollingRestart restarts servers in turn until the fault ends, as docs/maintenance.md describes.
-func (r *runner) rollingRestart(f Fault, hosts []*Host, emptied *Effect) func() {
+func (r *runner) rollingRestart(f injection) func() {
 	if !f.selects() {
-		hosts = slices.Clone(r.w.Hosts())
+		f.hosts = slices.Clone(r.w.Hosts())
 	}
-	over := len(hosts) == 0
+	over := len(f.hosts) == 0
 	r.w.Go(func() {
 		var forgiven []node.Member
 		// Bound: the end of the fault.
 		for turn := 0; !over; turn++ {
-			h := hosts[turn%len(hosts)]
+			h := f.hosts[turn%len(f.hosts)]
 			was := memberOf(h)
 			if !r.stopGracefully(h) {
 				r.w.Sleep(rollingPoll)
 				continue
 			}
 			if f.Return == ReturnEmpty {
-				r.returnEmpty(h, forgiven, emptied)
+				r.returnEmpty(h, forgiven, f.emptied)
 			} else {
 				r.join(h, "restart")
 			}
@@ -167,18 +167,18 @@ func (h *Host) list(arc ring.Arc) []node.Entry {
 
 // rollBack takes snapshots of disks. When the fault ends, the servers crash and restart from their snapshots. Servers
 // that the fault names do so even if the guarantees do not cover it.
-func (r *runner) rollBack(f Fault, hosts []*Host, hit func()) func() {
-	snapshots := make([]*diskSnapshot, len(hosts))
-	for i, h := range hosts {
+func (r *runner) rollBack(f injection) func() {
+	snapshots := make([]*diskSnapshot, len(f.hosts))
+	for i, h := range f.hosts {
 		snapshots[i] = h.snapshot()
 	}
 	return func() {
-		for i, h := range hosts {
+		for i, h := range f.hosts {
 			s := snapshots[i]
 			if r.hosts[h.Number()].phase != phaseMember || !s.of.Is(memberOf(h)) || len(f.Nodes) == 0 && !r.bearsRollback(h, s) {
 				continue
 			}
-			hit()
+			f.hit()
 			r.crash(h, true)
 			t := h.trait()
 			h.mem, t.known, t.named, t.clock, t.tail = s.mem, s.known, nil, s.clock, nil

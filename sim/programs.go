@@ -48,8 +48,8 @@ func (r *runner) installRunner(h *Host) {
 
 // downgrade makes hosts write data format 7, or all hosts if none is given. In chordd, too, the servers of a ring
 // change the format at different times.
-func (r *runner) downgrade(_ Fault, hosts []*Host, _ *Rand) func() {
-	d := &slowness{hosts: hosts}
+func (r *runner) downgrade(f injection) func() {
+	d := &slowness{hosts: f.hosts}
 	r.faults.downgrades = append(r.faults.downgrades, d)
 	return func() {
 		r.faults.downgrades = slices.DeleteFunc(r.faults.downgrades, func(other *slowness) bool { return other == d })
@@ -59,10 +59,6 @@ func (r *runner) downgrade(_ Fault, hosts []*Host, _ *Rand) func() {
 // downgraded reports whether a downgrade affects a host now.
 func (r *runner) downgraded(h *Host) bool {
 	return slices.ContainsFunc(r.faults.downgrades, func(d *slowness) bool { return len(d.hosts) == 0 || slices.Contains(d.hosts, h) })
-}
-
-func (s *Scenario) hasDowngrades() bool {
-	return slices.ContainsFunc(s.Faults, func(f Fault) bool { return f.Kind == faultDowngrade })
 }
 
 // numberBytes is the length of the prefix that identifies a simulated program. Two pops would otherwise look the same

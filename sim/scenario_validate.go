@@ -285,37 +285,18 @@ func (v *validator) commands(path string, s Scenario) {
 }
 
 func (v *validator) fault(path string, f Fault, s Scenario) {
-	who := slices.Clip([]string{"nodes", "count", "share", "group"})
-	fields := map[string][]string{
-		FaultPartition: append(who, "shares", "crash-after"),
-		FaultOneWay:    append(who, "crash-after"),
-		FaultCut:       append(who, "probability", "one-way", "crash-after"),
-		FaultBridge:    append(who, "crash-after"),
-		FaultMute:      append(who, "crash-after"),
-		FaultDeaf:      append(who, "crash-after"),
-		faultReject:    append(who, "crash-after"),
-		FaultLoss:      {"probability"},
-		FaultDuplicate: {"probability"},
-		FaultLate:      {"probability"},
-		FaultSlow:      append(who, "factor"),
-		FaultDisk:      append(who, "factor"),
-		FaultFull:      who,
-		FaultStall:     who,
-		faultDowngrade: who,
-		FaultScramble:  {"shape"},
-		FaultPause:     who,
-		FaultCrash:     append(who, "return"),
-		FaultRolling:   append(who, "return"),
-		FaultRollback:  who,
-		faultCorrupt:   who,
-		FaultClock:     append(who, "offset", "drift"),
+	var names []string
+	for _, k := range faultKinds() {
+		names = append(names, k.name)
 	}
-	if !v.oneOf(path+".kind", f.Kind, FaultPartition, FaultOneWay, FaultCut, FaultBridge, FaultMute, FaultDeaf,
-		FaultLoss, FaultDuplicate, FaultSlow, FaultDisk, FaultFull, FaultPause, FaultCrash, FaultClock, FaultStall, FaultLate, FaultScramble,
-		FaultRolling, FaultRollback, faultDowngrade, faultCorrupt, faultReject) {
+	if !v.oneOf(path+".kind", f.Kind, names...) {
 		return
 	}
-	v.only(path, "kind: "+f.Kind, f, append([]string{"kind", "at", "for", "every", "until"}, fields[f.Kind]...)...)
+	kind, fields := f.kind(), []string{"kind", "at", "for", "every", "until"}
+	if kind.servers != noServers {
+		fields = append(fields, "nodes", "count", "share", "group")
+	}
+	v.only(path, "kind: "+f.Kind, f, append(fields, strings.Fields(kind.fields)...)...)
 	v.duration(path+".at", f.At, 0)
 	if f.At >= s.Duration {
 		v.bad(path+".at", "the value must be less than the run's duration (%v), but is %v", s.Duration, f.At)
@@ -326,7 +307,7 @@ func (v *validator) fault(path string, f Fault, s Scenario) {
 	if f.Every > 0 && f.Every < time.Millisecond {
 		v.bad(path+".every", "the value must be at least 1ms, but is %v", f.Every)
 	}
-	if f.Every > 0 && f.For == 0 && f.Kind != FaultScramble && f.Kind != faultCorrupt {
+	if f.Every > 0 && f.For == 0 && !kind.instant {
 		v.bad(path+".for", "this field is required, because a repeating fault needs a duration")
 	}
 	if f.Until != 0 && (f.Every == 0 || f.Until <= f.At) {
@@ -339,54 +320,8 @@ func (v *validator) fault(path string, f Fault, s Scenario) {
 	}
 	v.fraction(path+".probability", f.Probability)
 	v.shares(path+".shares", f.Shares)
-	if f.Kind == FaultRolling {
-		v.oneOf(path+".return", f.Return, ReturnSame, ReturnEmpty, "")
-	} else {
-		v.oneOf(path+".return", f.Return, ReturnSame, ReturnNew, ReturnEmpty, "")
-	}
-	switch f.Kind {
-	case FaultLoss, FaultDuplicate, FaultLate:
-		if f.Probability == 0 {
-			v.bad(path+".probability", "this field is required")
-		}
-	case FaultSlow, FaultDisk:
-		if v.positive(path+".factor", f.Factor); f.Factor > 0 && f.Factor < 1 {
-			v.bad(path+".factor", "the value must be at least 1, but is %v", f.Factor)
-		}
-		if f.Kind == FaultDisk && s.Disk.SyncLatency == 0 {
-			v.bad(path, "a disk fault has no effect unless disk.sync-latency is set")
-		}
-	case FaultCut:
-		if len(f.Nodes) == 1 || f.Count == 1 || !f.selects() && f.Probability == 0 {
-			v.bad(path, `select at least two servers, as in "count: 2", or set the field "probability" to cut that share of all links`)
-		}
-	case faultCorrupt:
-		if f.For != 0 {
-			v.bad(path+".for", "corruption has no duration, because the servers have to repair it themselves")
-		}
-	case FaultScramble:
-		v.oneOf(path+".shape", f.Shape, append(Shapes(), "")...)
-		if f.For != 0 {
-			v.bad(path+".for", "a scramble has no duration, because the servers have to repair the ring themselves")
-		}
-	case faultDowngrade:
-		if !s.hasData() {
-			v.bad(path, "a downgrade has no effect unless the servers store records")
-		}
-	case FaultStall:
-		if !s.hasCommands() {
-			v.bad(path, "a %s has no effect unless the workload has Redis commands, such as op: queue", f.Kind)
-		}
-	case FaultClock:
-		if f.Offset == 0 && f.Drift == 0 {
-			v.bad(path, "set the field \"offset\" or the field \"drift\"")
-		}
-		if !(f.Drift > -1 && f.Drift < 1) {
-			v.bad(path+".drift", "the drift must be greater than -1 and less than 1 second per second, but is %v", f.Drift)
-		}
-		if f.Offset < -maxDuration || f.Offset > maxDuration {
-			v.bad(path+".offset", "the value must be between %v and %v, but is %v", -maxDuration, maxDuration, f.Offset)
-		}
+	if kind.validate != nil {
+		kind.validate(v, path, f, s)
 	}
 }
 
@@ -401,8 +336,7 @@ func (v *validator) victims(path string, f Fault, s Scenario) {
 	if ways > 1 {
 		v.bad(path, "set only one of the fields \"nodes\", \"count\", \"share\", \"group\" and \"shares\"")
 	}
-	needsServers := []string{FaultCrash, FaultRollback, faultCorrupt, FaultPause, FaultOneWay, FaultFull, FaultStall, FaultBridge, FaultMute, FaultDeaf, faultReject}
-	if ways == 0 && slices.Contains(needsServers, f.Kind) || f.CrashAfter > 0 && !f.selects() {
+	if ways == 0 && f.kind().servers == someServers || f.CrashAfter > 0 && !f.selects() {
 		v.bad(path, "select the affected servers with one of the fields \"nodes\", \"count\", \"share\" and \"group\"")
 	}
 	for i, n := range f.Nodes {

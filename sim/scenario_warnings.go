@@ -27,7 +27,7 @@ func (s Scenario) Warnings() []string {
 		}
 	}
 	for i, f := range s.Faults {
-		if !s.hasData() && f.needsData() {
+		if !s.hasData() && f.kind().needsData {
 			v.bad(fmt.Sprintf("faults[%d]", i), "no effect, because the servers store no keys")
 		}
 	}
@@ -56,9 +56,7 @@ func (v *validator) idleSettings(s Scenario) {
 	}
 	usesGroups := s.Zones || slices.ContainsFunc(s.Churn, func(c Churn) bool { return c.Kind == ChurnGroups }) ||
 		slices.ContainsFunc(s.Faults, func(f Fault) bool { return f.Group > 0 })
-	crashes := len(s.Churn) > 0 || slices.ContainsFunc(s.Faults, func(f Fault) bool {
-		return f.Kind == FaultCrash || f.Kind == FaultRollback || f.CrashAfter > 0
-	})
+	crashes := len(s.Churn) > 0 || slices.ContainsFunc(s.Faults, func(f Fault) bool { return f.kind().crashes || f.CrashAfter > 0 })
 	hasKeys := s.hasData() || slices.ContainsFunc(s.Workload, func(w Workload) bool { return w.Keys > 0 })
 	for _, name := range ignoredSettings {
 		idle(true, "the setting is deprecated", "node."+name)

@@ -95,7 +95,7 @@ func Swarm(s Scenario, seed uint64) Scenario {
 // downgrades draws the data format of a scenario that stores records. A quarter of the variants write format 7
 // throughout, and another quarter switch between the formats.
 func downgrades(s *Scenario) []Fault {
-	if !s.hasData() || s.hasDowngrades() || s.Checks.Serves > 0 {
+	if !s.hasData() || s.hasFault(faultDowngrade) || s.Checks.Serves > 0 {
 		return nil
 	}
 	r, period := NewRand(s.Seed, "swarm-format", 0), max(s.Duration/20, time.Second)
