@@ -71,10 +71,12 @@ func (a *app) checkDatabase(ctx context.Context, c client) error {
 	return checkSingleShard(hello)
 }
 
-// relocation says in which databases an input's keys are stored. The zero value keeps them where they are.
+// relocation says in which databases and under which names an input's keys are stored. The zero value keeps them where they are.
 type relocation struct {
 	Into        int  `json:"db,omitempty"`           // replaces database 0, unless it is 0
 	SingleShard bool `json:"single_shard,omitempty"` // databases 16 to 31 replace 0 to 15
+
+	RenamePrefix string `json:"rename_prefix,omitempty"` // OLD=NEW
 }
 
 var errChunkedInDatabase = errors.New("chunked values can be stored only in database 0")
@@ -82,8 +84,16 @@ var errChunkedInDatabase = errors.New("chunked values can be stored only in data
 // apply changes the key of a pair.
 func (r relocation) apply(p *format.Pair) error {
 	db, key := format.SplitKey(p.Key)
+	old, replacement, renames := strings.Cut(r.RenamePrefix, "=")
+	if rest, ok := bytes.CutPrefix(key, []byte(old)); renames && ok && db >= 0 && len(key) > 0 {
+		key = append([]byte(replacement), rest...)
+		p.Key = format.StoredKey(db, key)
+		if keyspace.DatabaseOf(p.Key) != db {
+			return fmt.Errorf("the new name %q is reserved for internal use", key)
+		}
+	}
 	switch {
-	case r == relocation{}, len(key) == 0: // a prefix would hide that the key is invalid
+	case r.Into == 0 && !r.SingleShard, len(key) == 0: // a prefix would hide that the key is invalid
 	case db < 0 || p.Manifest:
 		return errChunkedInDatabase
 	case r.SingleShard && !keyspace.SingleShard(db):

@@ -400,7 +400,7 @@ func TestImportWaitsForCapacity(t *testing.T) {
 		}
 		return node.Result{}, nil
 	}, func(err error) { t.Error(err) })
-	if err := im.put(t.Context(), format.Pair{Key: []byte("k"), Value: []byte("v")}); err != nil {
+	if err := im.put(t.Context(), format.Pair{Key: []byte("k"), Value: []byte("v")}, node.Always); err != nil {
 		t.Error(err)
 	}
 }
