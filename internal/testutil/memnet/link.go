@@ -1,7 +1,6 @@
 package memnet
 
 import (
-	"fmt"
 	"net/netip"
 	"sync"
 	"time"
@@ -21,9 +20,9 @@ type Link struct {
 	Down  bool          // packets are dropped, so connections stall until the link is up again
 }
 
-// Host is a machine with the address 127.0.0.N. A server is on the host whose address it listens on. Clients are on
-// the host [Clients], unless they dial with network.WithCaller. Traffic within a host crosses no link.
-type Host byte
+// Host is a machine in 127.0.0.0/16. A server is on the host whose address it listens on. Clients are on the host
+// [Clients], unless they dial with network.WithCaller. Traffic within a host crosses no link.
+type Host uint16
 
 // Clients is the host of every caller that does not name its address.
 const Clients Host = 1
@@ -32,9 +31,12 @@ const Clients Host = 1
 func Server(i int) Host { return Host(i + 2) }
 
 // Addr returns an address on the host, with an automatic port.
-func (h Host) Addr() string { return fmt.Sprintf("127.0.0.%d:0", h) }
+func (h Host) Addr() string { return h.Port(0) }
 
-func (h Host) ip() netip.Addr { return netip.AddrFrom4([4]byte{127, 0, 0, byte(h)}) }
+// Port returns the address of a port on the host.
+func (h Host) Port(port uint16) string { return netip.AddrPortFrom(h.ip(), port).String() }
+
+func (h Host) ip() netip.Addr { return netip.AddrFrom4([4]byte{127, 0, byte(h >> 8), byte(h)}) }
 
 // SetUplink sets the link that carries everything that the host sends. Like the other functions that set links, it
 // must be called in a [Bubble], and also affects open connections.

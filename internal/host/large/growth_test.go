@@ -1,0 +1,125 @@
+package large
+
+import (
+	"flag"
+	"fmt"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chordkv/chord/internal/host"
+	"github.com/chordkv/chord/internal/testutil/memnet"
+	"github.com/chordkv/chord/internal/testutil/testtier"
+)
+
+var (
+	sizes = flag.String("sizes", "", "the numbers of servers that TestGrowth measures, in ascending order, such as 25,100")
+	only  = flag.String("only", "", "the commands and events that are measured, such as PUBLISH,crash; by default all")
+	rest  = flag.Duration("rest", 5*time.Minute, "how long a new ring is left alone before it counts as idle")
+)
+
+const (
+	// idleTime is a multiple of the intervals of most background tasks.
+	idleTime = 2 * time.Minute
+	// commandTime and eventTime include the background work that follows a command, or a change of the members.
+	commandTime = 10 * time.Second
+	eventTime   = 30 * time.Second
+	// closeTime is enough for unused connections to close.
+	closeTime = 80 * time.Second
+)
+
+var modes = []struct {
+	name     string
+	settings func() host.Config
+}{
+	{"defaults", host.DefaultConfig},
+	{"peer-to-peer", host.PeerToPeerConfig},
+	{"no-gossip", func() host.Config {
+		cfg := host.DefaultConfig()
+		cfg.Gossip = host.Off
+		return cfg
+	}},
+}
+
+// TestGrowth measures the rings that -sizes names.
+func TestGrowth(t *testing.T) {
+	if *sizes == "" {
+		t.Skip("needs -sizes")
+	}
+	var servers []int
+	for text := range strings.SplitSeq(*sizes, ",") {
+		n, err := strconv.Atoi(text)
+		if err != nil || n <= victim {
+			t.Fatalf("-sizes must list numbers above %d, but contains %q", victim, text)
+		}
+		servers = append(servers, n)
+	}
+	for _, mode := range modes {
+		t.Run(mode.name, func(t *testing.T) { compare(t, mode.settings, servers...) })
+	}
+}
+
+// With two virtual nodes and short successor lists, a server has all its partners in a small ring already. This test
+// can therefore check the growth with few servers.
+func TestGrowthOfSmallRings(t *testing.T) {
+	testtier.FullOnly(t)
+	compare(t, func() host.Config {
+		cfg := host.DefaultConfig()
+		cfg.VNodes, cfg.Successors = 2, 4
+		return cfg
+	}, 12, 48)
+}
+
+// compare measures rings of several sizes.
+func compare(t *testing.T, settings func() host.Config, sizes ...int) {
+	for _, size := range sizes {
+		memnet.Run(t, fmt.Sprint(size), func(t *testing.T) { measureRing(t, size, settings) })
+	}
+}
+
+// report holds the costs of one ring.
+type report struct {
+	idle, afterCommands cost
+	heapMiB             float64         // of an idle server
+	costs               map[string]cost // of commands and events, beyond the idle cost
+}
+
+func measureRing(t *testing.T, size int, settings func() host.Config) *report {
+	empty, began := liveHeap(), time.Now()
+	c := found(t, size, settings)
+	t.Logf("ready and loaded after %v", time.Since(began).Round(time.Second))
+	time.Sleep(*rest)
+	r := &report{heapMiB: (liveHeap() - empty) / float64(size) / (1 << 20), costs: map[string]cost{}}
+	r.idle = c.measure(idleTime, nil, func() {})
+	t.Logf("idle, with %.1f MiB of live heap each: %v", r.heapMiB, r.idle)
+
+	measure := func(name string, length time.Duration, act func()) {
+		if *only == "" || strings.Contains(","+*only+",", ","+name+",") {
+			r.costs[name] = c.measure(length, &r.idle, act)
+			t.Logf("%s: %v", name, r.costs[name])
+		}
+	}
+	for _, command := range commands {
+		measure(command.name, commandTime, func() { command.run(c) })
+	}
+	if len(r.costs) > 0 {
+		r.afterCommands = c.measure(closeTime, nil, func() {})
+		t.Logf("after the commands: %v", r.afterCommands)
+	}
+	measure("crash", eventTime, func() {
+		c.servers[victim].crash()
+		<-c.servers[victim].done
+	})
+	if c.servers[victim].crashed {
+		measure("restart", eventTime, func() {
+			c.servers[victim] = c.start(victim, 0)
+			c.await(c.servers[victim])
+		})
+	}
+	measure("join", eventTime, func() {
+		c.servers = append(c.servers, c.start(size, 0))
+		c.await(c.servers[size])
+	})
+	return r
+}
