@@ -31,7 +31,7 @@ go test ./internal/e2e -count=1 -v -run '^TestPlatforms' -platforms.dir "$work"
 
 GOOS=windows go test -exec wine ./internal/base/platform
 # These packages convert lengths and numbers that come from clients, peers and files.
-GOARCH=386 go test ./internal/base/platform ./internal/redis/... ./internal/snapshot ./node/store \
+GOARCH=386 go test ./internal/base/platform ./internal/redis/... ./internal/snapshot ./node/store/... \
   ./rpc/internal/frames ./rpc/internal/wire ./rpc/memcache
 # Only the full tier has the largest lengths, and corrupts every byte of a length.
 CHORD_FULL=1 GOARCH=386 go test -run '^(TestLargeMessagePack|TestEveryCutAndChangeIsDetected)$' \

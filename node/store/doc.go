@@ -79,47 +79,48 @@
 // log writes in flight can finish. If that is not enough, those writes wait for space, because Pebble cannot continue
 // after a failed log write. Reads keep working throughout.
 //
+// # Packages
+//
+// The parts under internal know nothing of Memory, Pebble or Dir:
+//
+//   - codec: the order of records, the version rules, and the encodings. Start here.
+//   - hashtree: the hash tree, the recent writes, and the counts of keys by database.
+//   - keycache: the cache of versions and records, with its policies for eviction and growth.
+//   - diskfs: the file systems between Pebble and the disk, which handle full, slow and failing disks.
+//   - pebblefile: everything that parses Pebble's private files: verification, rescue and direct reads.
+//   - pace: the waits of background work.
+//
 // # Files
-//
-// Shared by both stores:
-//
-//   - order.go: the order of records, and the version rules of Apply and Replace. Start here.
-//   - codec.go, promise.go: the encodings of records and promises.
-//   - hashtree.go, hashtree_site.go, journal.go: the hash tree, and the encoding of its changes.
-//   - recent.go, treediff.go: finding the writes that another replica has missed.
-//   - census.go, census_read.go: the counts of keys by database. pebble_census.go stores them.
 //
 // Memory is in memory.go and memory_*.go. Pebble is in these files:
 //
-//   - pebble.go, options.go, syncmode.go, metrics.go: opening, closing, settings and metrics.
-//   - pebble_close.go: the flush before a store closes.
-//   - mark.go, markfs.go: recording how much of the logs and the manifest is synced.
-//   - verify.go, verify_*.go, chunks.go: checking the files before Pebble opens them.
-//   - pebble_write.go, pebble_read.go, pebble_getter.go, pebble_snapshot.go: writes, syncs and reads.
+//   - pebble.go, pebble_close.go, options.go, syncmode.go, metrics.go: opening, closing, settings and metrics.
+//   - verify.go: checking the files before Pebble opens them.
+//   - pebble_write.go, pebble_read.go, pebble_getter.go, pebble_snapshot.go, pebble_view.go: writes, syncs and reads.
+//   - pebble_drop.go: removing single records.
 //   - pebble_large.go: the memory for large records.
 //   - pebble_ingest.go, pebble_bottom.go, pebble_droprange.go, pebble_fence.go: writing and dropping whole key ranges.
-//   - pebble_readbatch.go: reading them.
-//   - pebble_promises.go, pebble_synced.go, pebble_restored.go: election state, and its use after a restore.
+//   - pebble_readbatch.go, yield*.go: reading them, and yielding the CPU meanwhile.
+//   - pebble_promises.go, pebble_restored.go: election state, and its use after a restore.
 //   - pebble_tombstones.go, pebble_expiry.go, pebble_counts.go: the index of tombstones and expiry times.
-//   - pebble_tree.go, pebble_recount.go, pebble_oldtree.go: storing and maintaining the hash tree.
-//   - pebble_cache.go, cache*.go: the caches.
-//   - pebble_direct.go, and package direct: reads of uncached keys that bypass Pebble.
-//   - pebble_readahead.go: concurrent reads of uncached keys.
-//   - pebble_scrub.go, pebble_lost.go, damagefs.go, badsector.go, pebble_mismatch.go: finding and recording corruption.
-//   - pebble_deleted.go, pebble_failures.go: noticing deleted files and recurring errors.
-//   - haltfs.go: stopping without a panic when a log or the manifest cannot be written.
-//   - pebble_salvage.go, pebble_tablefile.go, pebble_excise.go: removing corrupt blocks.
-//   - space.go, spacefs.go, pebble_reclaim.go: full disks.
-//   - disksize.go: small disks.
-//   - pebble_sweep.go, pebble_shrink.go, discard_*.go: returning disk space and memory while the store is quiet.
+//   - pebble_tree.go, pebble_recount.go, pebble_oldtree.go, pebble_census.go: storing and maintaining the summaries.
+//   - pebble_cache.go: the sizes of the caches, which keys enter the key cache, and its consistency with the database.
+//   - pebble_direct.go, pebble_readahead.go: direct and concurrent reads of uncached keys.
+//   - pebble_scrub.go, pebble_lost.go, pebble_mismatch.go: finding and recording corruption.
+//   - pebble_salvage.go, pebble_excise.go, pebble_originals.go: removing corrupt blocks.
+//   - pebble_deleted.go, pebble_halt.go: noticing deleted files, and stopping after a fatal error.
+//   - pebble_reclaim.go, pebble_sweep.go, pebble_shrink.go: returning disk space and memory.
 //   - pebble_health.go, runclock.go: detecting a slow disk.
-//   - pebble_compact.go, pebble_stats.go, pacefs.go, logfs.go, diskfs_*.go: scheduling compactions and disk I/O.
+//   - pebble_compact.go: scheduling compactions, and slowing writes while they are behind.
+//
+// For both stores, digest.go and internals.go provide the comparison of replicas and the methods that only this module
+// calls.
 //
 // The data directory:
 //
 //   - dir.go, dir_lock.go: opening and locking the directory.
-//   - identity.go, dir_identity.go, serverid.go, founders.go, clock.go, replacefile.go: its small files.
-//   - backup.go, backup_files.go, restore.go, inspect.go, readonly.go: backups, restores and offline checks.
-//   - rebuild.go, rebuild_rescue.go: replacing a corrupt store with its readable records.
+//   - identity.go, dir_identity.go, founders.go, clock.go, replacefile.go: its small files.
+//   - backup.go, backup_files.go, restore.go, inspect.go: backups, restores and offline checks.
+//   - rebuild.go, rebuild_swap.go: replacing a corrupt store with its readable records.
 //   - format.go, downgrade.go: raising and lowering the data format.
 package store

@@ -6,6 +6,8 @@ import (
 	"errors"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/chordkv/chord/node/store/internal/pebblefile"
 )
 
 // Pebble ingests a table above all data in the table's span. A few live writes would therefore keep every table of a
@@ -22,8 +24,8 @@ const (
 type rawRecord struct{ diskKey, raw []byte }
 
 // readRaw returns the contents of a span. It reports false if they exceed a size, or cannot be read.
-func readRaw(from pebble.Reader, within keySpan, maxBytes int) (records []rawRecord, ok bool) {
-	it, err := from.NewIter(&pebble.IterOptions{LowerBound: within.start, UpperBound: within.end})
+func readRaw(from pebble.Reader, within pebblefile.KeySpan, maxBytes int) (records []rawRecord, ok bool) {
+	it, err := from.NewIter(&pebble.IterOptions{LowerBound: within.Start, UpperBound: within.End})
 	if err != nil {
 		return nil, false
 	}
@@ -40,7 +42,7 @@ func readRaw(from pebble.Reader, within keySpan, maxBytes int) (records []rawRec
 }
 
 // planExcise reports whether a table should replace a fenced span. If so, it returns the span's records.
-func (p *Pebble) planExcise(within keySpan) (kept []rawRecord, ok bool) {
+func (p *Pebble) planExcise(within pebblefile.KeySpan) (kept []rawRecord, ok bool) {
 	if p.db.Metrics().Levels[0].Sublevels >= maxSublevels || len(p.lost.all()) > 0 {
 		return nil, false
 	}
@@ -49,7 +51,7 @@ func (p *Pebble) planExcise(within keySpan) (kept []rawRecord, ok bool) {
 
 // ingestReplacing ingests tables that contain all records of a span. An excise also removes the span from Pebble's
 // snapshots, so each open Snapshot first copies what it sees there. If one cannot, the span is not excised.
-func (p *Pebble) ingestReplacing(paths []string, within keySpan) error {
+func (p *Pebble) ingestReplacing(paths []string, within pebblefile.KeySpan) error {
 	p.snapshots.mu.Lock()
 	defer p.snapshots.mu.Unlock()
 	for _, s := range p.snapshots.open {
@@ -57,6 +59,6 @@ func (p *Pebble) ingestReplacing(paths []string, within keySpan) error {
 			return p.db.Ingest(context.Background(), paths)
 		}
 	}
-	_, err := p.db.IngestAndExcise(context.Background(), paths, nil, nil, pebble.KeyRange{Start: within.start, End: within.end})
+	_, err := p.db.IngestAndExcise(context.Background(), paths, nil, nil, pebble.KeyRange{Start: within.Start, End: within.End})
 	return err
 }

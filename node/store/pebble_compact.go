@@ -1,6 +1,8 @@
 package store
 
 import (
+	"runtime/debug"
+	"strings"
 	"sync"
 	"time"
 
@@ -124,7 +126,7 @@ func (c *compactions) grant() {
 }
 
 // Started implements pebble.CompactionGrantHandle. It does nothing, like the two methods below, because the scheduler
-// does not throttle compactions. (paceFS does.)
+// does not throttle compactions. (PaceFS does.)
 func (c *compactions) Started() {}
 
 // MeasureCPU implements pebble.CompactionGrantHandle.
@@ -132,3 +134,33 @@ func (c *compactions) MeasureCPU(pebble.CompactionGoroutineKind) {}
 
 // CumulativeStats implements pebble.CompactionGrantHandle.
 func (c *compactions) CumulativeStats(pebble.CompactionGrantHandleStats) {}
+
+const (
+	// bulkBytes is the size from which a change may have to wait for compactions.
+	bulkBytes = 64 << 10
+	// maxBacklogWait is far below the timeout of an RPC, so that the sender only slows down.
+	maxBacklogWait = 250 * time.Millisecond
+)
+
+// awaitBacklog delays a large change while compactions are behind and the free space is close to the reserve. A replica
+// that catches up can write faster than it compacts. Its level 0 would then fill the disk with replaced records, and
+// the store would reject the writes of clients. A store that is already full does not wait, because its compactions
+// may be failing.
+func (p *Pebble) awaitBacklog(bytes int) {
+	if bytes < bulkBytes {
+		return
+	}
+	for began := time.Now(); p.space.NearlyFull() && p.sublevels() >= minSublevels && time.Since(began) < maxBacklogWait; {
+		time.Sleep(10 * time.Millisecond)
+	}
+}
+
+// pauseTableStats sleeps if it is called from the goroutine with which Pebble collects the statistics of its tables.
+// That goroutine retries an unreadable table at once, and would occupy a processor for as long as the table has the
+// only copy of its records. Flushes and compactions report their errors through the same callback, but hold the
+// database's lock meanwhile, and only the stack tells them apart.
+func pauseTableStats() {
+	if strings.Contains(string(debug.Stack()), "scanReadStateTableStats") {
+		time.Sleep(corruptionPause)
+	}
+}

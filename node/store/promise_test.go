@@ -217,25 +217,3 @@ func TestPromisesCorruptedWhileOpen(t *testing.T) {
 	opts.FS = disk.CrashClone(vfs.CrashCloneCfg{})
 	wantPromises(t, openPebble(t, "records", opts), 8, promises...)
 }
-
-func FuzzDecodePromise(f *testing.F) {
-	key := store.PromiseKey(ring.ID{2})
-	for n := range 4 {
-		f.Add(store.EncodePromise(promise(2, n)))
-	}
-	f.Add([]byte{})
-	f.Fuzz(func(t *testing.T, raw []byte) {
-		store.Seal(key, raw)
-		d, err := store.DecodePromise(key, raw)
-		if err != nil {
-			if !errors.Is(err, kv.ErrCorrupt) {
-				t.Errorf("got %v", err)
-			}
-			return
-		}
-		again, err := store.DecodePromise(key, store.EncodePromise(d))
-		if err != nil || !reflect.DeepEqual(again, d) {
-			t.Errorf("%+v became %+v, %v", d, again, err)
-		}
-	})
-}

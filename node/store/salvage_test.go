@@ -18,6 +18,7 @@ import (
 	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/node/store"
+	"github.com/chordkv/chord/node/store/internal/pebblefile"
 	"github.com/chordkv/chord/ring"
 )
 
@@ -99,11 +100,11 @@ func TestBlocksAreJudged(t *testing.T) {
 		}
 		for _, b := range dataBlocks(t, table) {
 			stored := content[b.Offset : b.Offset+b.Length+block.TrailerLen]
-			if !store.SoundBlock(stored) {
+			if !pebblefile.ValidBlock(stored) {
 				t.Errorf("%s: block %d/%d counts as damaged", table, b.Offset, b.Length)
 			}
 			stored[len(stored)/2] ^= 1
-			if store.SoundBlock(stored) {
+			if pebblefile.ValidBlock(stored) {
 				t.Errorf("%s: block %d/%d counts as sound with a flipped bit", table, b.Offset, b.Length)
 			}
 		}

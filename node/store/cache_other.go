@@ -1,7 +1,0 @@
-//go:build !linux && !darwin && !windows
-
-package store
-
-func allocate(bytes int) ([]byte, error) { return make([]byte, bytes), nil }
-
-func release([]byte) error { return nil }

@@ -1,6 +1,0 @@
-//go:build invariants
-
-package store
-
-// invariants makes a store panic when a caller passes a key without its ring position, or a direct read is wrong.
-const invariants = true
