@@ -7,10 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"net"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/chordkv/chord/internal/clienterr"
 	"github.com/chordkv/chord/internal/contract/forced"
 	"github.com/chordkv/chord/internal/dataformat"
 	"github.com/chordkv/chord/internal/host"
@@ -208,7 +210,7 @@ func (c *Client) answer(ctx context.Context, o Op, r node.Result, err error) Ans
 	if o.offline != nil {
 		*o.offline = a.Offline
 	}
-	a.Err = classify(a.Err)
+	a.Err = clienterr.Classify(a.Err)
 	return a
 }
 
@@ -332,7 +334,24 @@ func (c *Client) entries(run func(tell func([]byte, node.Result) error) error) i
 			return nil
 		})
 		if err != nil && !errors.Is(err, errEnough) {
-			yield(Entry{}, classify(err))
+			yield(Entry{}, clienterr.Classify(err))
 		}
 	}
+}
+
+// DialRedis opens a connection that speaks the Redis protocol, which gives a Go program hashes, lists, sets, sorted
+// sets, streams, scripts and pub/sub. It has the signature of a dialer of go-redis, and ignores the network and the
+// address:
+//
+//	rdb := redis.NewClient(&redis.Options{Dialer: client.DialRedis, MaxRetries: -1, ReadTimeout: 6 * time.Second})
+//
+// The connection has the client's permissions, and needs neither a password nor a Redis port. A [Ring] connects to its
+// own server, without the network. Any other client connects to a server that responds, so a new connection survives
+// the failure of a server.
+//
+// A Redis command has no request ID. If its connection breaks, the command may or may not have been applied, and a
+// retry by the Redis client can apply it twice. MaxRetries: -1 turns those retries off.
+func (c *Client) DialRedis(ctx context.Context, _, _ string) (net.Conn, error) {
+	conn, err := c.ring.DialRedis(ctx)
+	return conn, clienterr.Classify(err)
 }

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/chordkv/chord/internal/clienterr"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
@@ -36,11 +37,11 @@ func (c *Client) Lookup(ctx context.Context, key string) (Location, error) {
 	}
 	position, err := c.ring.Place(ctx, []byte(key))
 	if err != nil {
-		return Location{}, classify(err)
+		return Location{}, clienterr.Classify(err)
 	}
 	trace, err := c.ring.Lookup(ctx, position, nil)
 	if err != nil {
-		return Location{}, classify(err)
+		return Location{}, clienterr.Classify(err)
 	}
 	l := Location{Position: position, Owner: trace.Owner.Self.Addr}
 	for _, replica := range trace.Group {
@@ -66,7 +67,7 @@ type Server struct {
 func (c *Client) Servers(ctx context.Context) ([]Server, error) {
 	vnodes, err := c.ring.Ring(ctx, nil)
 	if err != nil {
-		return nil, classify(err)
+		return nil, clienterr.Classify(err)
 	}
 	if !slices.ContainsFunc(vnodes, func(v rpc.Member) bool { return v.Err == nil }) {
 		return nil, fmt.Errorf("list the servers: %w: no virtual node responded", ErrUnavailable)
@@ -110,7 +111,7 @@ func (c *Client) zoneNames(ctx context.Context, vnodes []rpc.Member) (map[ring.Z
 		asked[v.Node.Addr] = true
 		name, err := c.ring.ZoneName(ctx, v.Node.Addr)
 		if err != nil && ctx.Err() != nil {
-			return nil, classify(fmt.Errorf("list the servers: %w", ctx.Err()))
+			return nil, clienterr.Classify(fmt.Errorf("list the servers: %w", ctx.Err()))
 		}
 		names[ring.ZoneOf(name)] = name
 	}

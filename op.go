@@ -72,10 +72,6 @@ func ReadVersion(v *Version) Option { return func(o *Op) { o.version = v } }
 // offline.
 func ReadOffline(offline *bool) Option { return func(o *Op) { o.offline = offline } }
 
-// inReserve lets a put use the reserve of a full store. It is for the small records of locks and services, because the
-// program that needs them may be the one that has to delete data.
-func inReserve(o *Op) { o.op.Shrinks = true }
-
 func newOp(op node.Op, key string, options []Option) Op {
 	op.Key = []byte(key)
 	o := Op{op: op}

@@ -1,68 +1,20 @@
 package chord
 
 import (
+	"bytes"
 	"context"
-	"errors"
 	"fmt"
-	"iter"
-	"strings"
 	"sync"
-	"sync/atomic"
-	"time"
 
-	"github.com/cespare/xxhash/v2"
-
-	"github.com/chordkv/chord/internal/contract/forced"
+	"github.com/chordkv/chord/internal/sharding"
 	"github.com/chordkv/chord/node"
 )
-
-// A service is built from ordinary keys, so the servers know nothing about it:
-//
-//	NAME/table          assigns the shards to the members; changes only when a member joins or leaves
-//	NAME/member/ID      a member's lease
-//	NAME/{NAME/7}       the fence of shard 7: names the member that holds the shard
-//	NAME/{NAME/7}/KEY   the application's keys in shard 7
-//
-// The table says who should own a shard, and the fence says who does. A handover writes only the fence, so contention
-// for the table can delay a join, but leaves no shard without an owner. See docs/decisions/0035-sharded-services.md.
-
-const (
-	maxShards      = 4096
-	maxServiceName = 128
-	// retryPause is the time between two attempts of a background step.
-	retryPause = 100 * time.Millisecond
-)
-
-// serviceStore is the part of a Client that a Service uses. Tests replace it in order to run in virtual time.
-type serviceStore interface {
-	Get(ctx context.Context, key string, options ...Option) ([]byte, error)
-	Put(ctx context.Context, key string, value []byte, options ...Option) error
-	Touch(ctx context.Context, key string, expireIn time.Duration, options ...Option) error
-	Delete(ctx context.Context, key string, options ...Option) error
-	Txn(ctx context.Context, ops ...Op) error
-	Watch(ctx context.Context, key string) iter.Seq2[Entry, error]
-}
-
-var _ serviceStore = (*Client)(nil)
 
 // Service divides keys among the programs that call [Service.Serve], which are its members. Each key belongs to one of
 // a fixed number of shards, and each shard has at most one owner. The methods are safe for concurrent use.
 type Service struct {
-	store  serviceStore
-	name   string
-	shards int
-
-	view    atomic.Pointer[tableView]
-	stale   chan struct{} // asks for a new view
-	readers sync.WaitGroup
-
-	serving     atomic.Bool
-	member      atomic.Pointer[member] // the latest membership of this program, which may have ended
-	lastAttempt atomic.Pointer[error]  // the result of the latest attempt to take a lease, join, or claim a shard
-	changed     broadcast              // of view, member, or the member's shards
-
-	ctx context.Context // ends when the table is no longer followed
-	end context.CancelCauseFunc
+	service *sharding.Service[*Shard]
+	name    string
 }
 
 // MovedError is returned by [Service.Do] if the key belongs to another member.
@@ -82,69 +34,35 @@ func (e *MovedError) Error() string { return "the key belongs to the member " + 
 // The name has 1 to 128 bytes and no braces. All keys of the service begin with name + "/". They are in database 0,
 // which must not evict keys.
 func (c *Client) Service(ctx context.Context, name string, shards int) (*Service, error) {
-	return openService(ctx, c, name, shards)
-}
-
-func openService(ctx context.Context, store serviceStore, name string, shards int) (*Service, error) {
-	s := &Service{store: store, name: name, shards: shards, stale: make(chan struct{}, 1)}
-	if name == "" || len(name) > maxServiceName || strings.ContainsAny(name, "{}") {
-		return nil, s.wrap(fmt.Errorf("%w: the name must have 1 to %d bytes and no braces", node.ErrInvalid, maxServiceName))
+	s, err := sharding.Open(ctx, serviceStore{c}, name, shards, func(owned *sharding.Shard) *Shard {
+		return &Shard{Index: owned.Index(), Fence: owned.Fence(), owned: owned}
+	})
+	if err != nil {
+		return nil, err
 	}
-	if shards < 1 || shards > maxShards {
-		return nil, s.wrap(fmt.Errorf("%w: the number of shards must be between 1 and %d, but is %d", node.ErrInvalid, maxShards, shards))
-	}
-	if err := s.refresh(ctx); err != nil {
-		return nil, s.wrap(err)
-	}
-	s.ctx, s.end = context.WithCancelCause(context.Background())
-	s.readers.Go(s.followTable)
-	s.readers.Go(s.watchTable)
-	return s, nil
+	return &Service{s, name}, nil
 }
 
 // Close stops following the service. If [Service.Serve] is running, its shards stop without a graceful handover, and it
 // returns [ErrClosed]. To hand the shards over, let Serve return before you call Close. The error is always nil.
 func (s *Service) Close() error {
-	s.end(&rewordedError{ErrClosed, "the service has been closed"})
-	s.readers.Wait()
+	s.service.Close()
 	return nil
 }
 
 // ShardOf returns the index of a key's shard: the XXH64 hash of the key, modulo the number of shards. If the key has a
 // hash tag (see [Client.Txn]), only the tag is hashed.
-func (s *Service) ShardOf(key string) int {
-	_, rest, _ := strings.Cut(key, "{") // as ring.Tag, which would need a copy of the key
-	if tag, _, closed := strings.Cut(rest, "}"); closed && tag != "" {
-		key = tag
-	}
-	return int(xxhash.Sum64String(key) % uint64(s.shards))
-}
+func (s *Service) ShardOf(key string) int { return s.service.ShardOf(key) }
 
 // Lookup returns the address of the member that should receive the requests for a key. It answers from memory and does
 // not allocate. The answer may be out of date, which the receiver finds out by calling [Service.Do].
 //
 // The address is empty if the service has no members, is closed, or has failed permanently. Do then returns the reason.
-func (s *Service) Lookup(key string) (addr string) {
-	if s.ctx.Err() != nil {
-		return ""
-	}
-	return s.view.Load().addrs[s.ShardOf(key)]
-}
+func (s *Service) Lookup(key string) (addr string) { return s.service.Lookup(key) }
 
 // Members returns the addresses of the members that are not leaving, in the order in which they joined. Like
 // [Service.Lookup], it answers from memory.
-func (s *Service) Members() []string {
-	if s.ctx.Err() != nil {
-		return nil
-	}
-	var addrs []string
-	for _, m := range s.view.Load().Members {
-		if !m.Leaving {
-			addrs = append(addrs, m.Addr)
-		}
-	}
-	return addrs
-}
+func (s *Service) Members() []string { return s.service.Members() }
 
 // Do calls f if this program owns the key's shard and its lease is valid, and returns the error of f. Calls run
 // concurrently, even for the same key. A handover waits for f, so keep f short, and do not call Do from f.
@@ -154,108 +72,99 @@ func (s *Service) Members() []string {
 //
 // Do calls f at most once. If the error does not come from f, then f was not called, and a retry is safe.
 func (s *Service) Do(ctx context.Context, key string, f func(*Shard) error) error {
-	if err := ctx.Err(); err != nil {
-		return s.wrap(classify(err))
+	owner, err := s.service.Do(ctx, key, f)
+	if owner != "" {
+		return &MovedError{Addr: owner}
 	}
-	shard, err := s.enter(ctx, s.ShardOf(key))
+	return err
+}
+
+// Serve makes this program a member until ctx ends. It then hands its shards over and returns nil. Keep accepting
+// requests until shortly after Serve has returned, so that [Service.Do] can redirect the late ones.
+//
+// The address is any text of up to 512 bytes that tells other programs how to reach this member. It must be unique: a
+// newer member with the same address takes over the shards, and Serve then returns [ErrConflict]. A Service allows one
+// call of Serve at a time.
+//
+// For each shard that the member gains, Serve calls run in a new goroutine, unless run is nil. Do does not wait for run
+// to initialize anything. The function must keep running until its context ends. If it returns earlier, the ownership
+// ends and the shard starts again, at most once per second.
+//
+// When a shard has to move, Serve waits for the calls of Do, ends the context of run, and waits for run to return.
+// Until then, run can still save its state with [Shard.Txn]. After the length of one lease, the shard moves anyway.
+//
+// The member renews a lease of 10 seconds. The only option is [ExpireIn], which sets another length of at least 100 ms.
+// If the member crashes, its shards move when the lease expires. If the member loses its lease, the contexts of run end
+// at once with the cause [ErrDeposed], and Serve joins again. Serve waits out any outage of the ring, and returns only
+// permanent errors, such as [ErrDenied].
+func (s *Service) Serve(ctx context.Context, addr string, run func(context.Context, *Shard), options ...Option) error {
+	lease, err := leaseLength(options)
+	if o := Get("", options...); err == nil && (o.version != nil || o.op.If != node.Always || o.op.Level != Get("").op.Level) {
+		err = fmt.Errorf("%w: the only option of Serve is ExpireIn", node.ErrInvalid)
+	}
 	if err != nil {
-		return err
+		return fmt.Errorf("service %q: %w", s.name, err)
 	}
-	defer shard.calls.RUnlock()
-	return f(shard)
+	return s.service.Serve(ctx, addr, lease, run)
 }
 
-// enter waits until a shard admits a call of Do, or belongs to another member.
-func (s *Service) enter(ctx context.Context, index int) (*Shard, error) {
-	for s.ctx.Err() == nil {
-		changed := s.changed.next()
-		var shard *Shard
-		var own string
-		if m := s.member.Load(); m != nil {
-			shard, own = m.shard(index), m.addr
+// Shard is one uninterrupted ownership of a shard of a [Service]. If the shard returns to this program, it is a new
+// Shard. The methods are safe for concurrent use.
+type Shard struct {
+	// Index is the number of the shard, as returned by [Service.ShardOf].
+	Index int
+	// Fence is newer than the Fence of every earlier owner of the shard. Use it to guard other systems: see [Lock.Fence].
+	Fence Version
+	// Memory is for the application's state. It starts empty, because another owner may have changed the stored keys.
+	Memory sync.Map
+
+	owned *sharding.Shard
+}
+
+// Key returns the full name of a key that is stored in this shard. Write the key with [Shard.Txn], and read it with the
+// methods of [Client]. Every owner of the shard gets the same result.
+//
+// The name can be any text, and does not select the shard. Pass the application's own keys to [Service.Do] and
+// [Service.ShardOf], not the result of Key.
+func (s *Shard) Key(name string) string { return s.owned.Key(name) }
+
+// Txn atomically applies operations to keys from [Shard.Key]. The operations can be [Put], [Add], [Delete], [Touch],
+// and [Get] with [IfVersion] as a condition. Txn returns no values or versions, so it rejects [ReadVersion].
+//
+// Once the shard has been handed over or the next owner has started, the ring refuses the transaction, whatever the
+// clocks say. Txn then returns [ErrDeposed]. Until then, Txn works even after the lease was lost or the service was
+// closed. Without operations, Txn only checks that no other owner has started.
+//
+// After [ErrUnknown], Memory may differ from the stored keys, so Txn ends the ownership and the shard starts again. Txn
+// takes no context, because a canceled request would cause such a restart. It returns within about 10 seconds.
+//
+// The transactions of one shard run one at a time. A ring with "--placement sha256" does not support them.
+func (s *Shard) Txn(ops ...Op) error {
+	prefix, parts := []byte(s.Key("")), make([]node.Op, len(ops))
+	for i, o := range ops {
+		if !bytes.HasPrefix(o.op.Key, prefix) {
+			return fmt.Errorf("shard %d: %w: the key %q is not from this shard's Key method", s.Index, node.ErrInvalid, o.op.Key)
 		}
-		if shard != nil && shard.admit() {
-			return shard, nil
+		if o.version != nil || o.op.Kind == node.OpGet && o.op.If == node.Always {
+			return fmt.Errorf("shard %d: %w: a transaction returns no value or version; read %q with the Client", s.Index, node.ErrInvalid, o.op.Key)
 		}
-		if addr := s.view.Load().addrs[index]; shard == nil && addr != "" && addr != own {
-			return nil, &MovedError{Addr: addr}
-		}
-		select {
-		case <-changed:
-		case <-s.ctx.Done():
-		case <-ctx.Done():
-			return nil, s.wrap(s.noOwner(index, classify(ctx.Err())))
-		}
+		parts[i] = o.op
 	}
-	return nil, s.wrap(context.Cause(s.ctx))
+	return s.owned.Txn(parts...)
 }
 
-// noOwner returns the error of a call of Do that has stopped waiting. It names the reason for which this program cannot
-// take shards, if there is one, because the background retries report it nowhere else.
-func (s *Service) noOwner(index int, err error) error {
-	if last := s.lastAttempt.Load(); last != nil && *last != nil {
-		return fmt.Errorf("shard %d has no owner: %w; this member's last attempt failed with: %s", index, err, (*last).Error())
-	}
-	return fmt.Errorf("shard %d has no owner: %w", index, err)
+// serviceStore executes a service's operations through a Client, so that they fail with the errors of this package.
+type serviceStore struct{ client *Client }
+
+func (s serviceStore) Do(ctx context.Context, op node.Op) (value []byte, version Version, err error) {
+	a := s.client.do(ctx, Op{op: op, version: &version})
+	return a.Value, version, a.Err
 }
 
-func (s *Service) wrap(err error) error { return fmt.Errorf("service %q: %w", s.name, err) }
+func (s serviceStore) Txn(ctx context.Context, ops ...node.Op) error { return s.client.txn(ctx, ops) }
 
-func (s *Service) tableKey() string          { return s.name + "/table" }
-func (s *Service) leaseKey(id string) string { return s.name + "/member/" + id }
-func (s *Service) fenceKey(index int) string { return fmt.Sprintf("%s/{%[1]s/%d}", s.name, index) }
-
-// version returns the version of a key without reading its value. The version is zero if the key does not exist.
-func (s *Service) version(ctx context.Context, key string) (v Version, err error) {
-	_, err = s.store.Get(forced.RequireQuorum(ctx), key, ReadVersion(&v), func(o *Op) { o.op.Bare = true })
-	if errors.Is(err, ErrNotFound) {
-		return v, nil
-	}
-	return v, err
-}
-
-// unusableKey is the error for a key of a service that holds an unexpected value.
-type unusableKey struct {
-	key    string
-	reason error
-}
-
-func (e *unusableKey) Error() string        { return fmt.Sprintf("key %q: %v", e.key, e.reason) }
-func (e *unusableKey) Is(target error) bool { return target == ErrConflict }
-
-// permanent reports whether err ends a background step. Any other error is retried.
-func permanent(err error) bool {
-	is := func(target error) bool { return errors.Is(err, target) }
-	_, unusable := errors.AsType[*unusableKey](err)
-	// A timeout includes the error of the last attempt, which may have reached an address that another host has reused.
-	stranger := is(ErrStranger) && !is(context.DeadlineExceeded)
-	return unusable || stranger || is(ErrClosed) || is(ErrLogin) || is(ErrDenied) || is(ErrWrongType) || is(node.ErrInvalid)
-}
-
-// sleep waits for d, and reports whether ctx is still active.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err() == nil
-}
-
-// broadcast wakes all goroutines that wait for a change. The zero value is ready to use.
-type broadcast struct{ waiting atomic.Pointer[chan struct{}] }
-
-// next returns a channel that the next call of notify closes. Call it before you read the state that may change.
-func (b *broadcast) next() <-chan struct{} {
-	for {
-		if c := b.waiting.Load(); c != nil {
-			return *c
-		}
-		b.waiting.CompareAndSwap(nil, new(make(chan struct{})))
-	}
-}
-
-func (b *broadcast) notify() {
-	if c := b.waiting.Swap(nil); c != nil {
-		close(*c)
+func (s serviceStore) Watch(ctx context.Context, key string, changed func()) {
+	for range s.client.Watch(ctx, key) {
+		changed()
 	}
 }

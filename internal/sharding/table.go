@@ -1,4 +1,4 @@
-package chord
+package sharding
 
 import (
 	"context"
@@ -6,7 +6,9 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/chordkv/chord/internal/clienterr"
 	"github.com/chordkv/chord/internal/dataformat/shardtable"
+	"github.com/chordkv/chord/node"
 )
 
 const (
@@ -19,14 +21,14 @@ const (
 // tableView is an immutable copy of a service's table.
 type tableView struct {
 	*shardtable.Table
-	version  Version
+	version  node.Version
 	addrs    []string      // by shard
 	outdated chan struct{} // closed when the view is replaced
 }
 
 // followTable keeps the view up to date until the service ends. Only this goroutine replaces the view, and its reads
 // are linearizable. The latest read is therefore right, even if the table was deleted or restored from a backup.
-func (s *Service) followTable() {
+func (s *Service[S]) followTable() {
 	for s.ctx.Err() == nil {
 		var err error
 		select {
@@ -43,22 +45,20 @@ func (s *Service) followTable() {
 }
 
 // watchTable tells followTable about changes without the delay of polling.
-func (s *Service) watchTable() {
+func (s *Service[S]) watchTable() {
 	for active := true; active; active = sleep(s.ctx, tablePoll) {
-		for range s.store.Watch(s.ctx, s.tableKey()) { // followTable finds out whether an error is permanent
-			s.markStale()
-		}
+		s.store.Watch(s.ctx, s.tableKey(), s.markStale) // followTable finds out whether an error is permanent
 	}
 }
 
-func (s *Service) markStale() {
+func (s *Service[S]) markStale() {
 	select {
 	case s.stale <- struct{}{}:
 	default:
 	}
 }
 
-func (s *Service) refreshIfChanged(ctx context.Context) error {
+func (s *Service[S]) refreshIfChanged(ctx context.Context) error {
 	version, err := s.version(ctx, s.tableKey())
 	if err != nil || version == s.view.Load().version {
 		return err
@@ -67,7 +67,7 @@ func (s *Service) refreshIfChanged(ctx context.Context) error {
 }
 
 // refresh reads the table and makes it the view.
-func (s *Service) refresh(ctx context.Context) error {
+func (s *Service[S]) refresh(ctx context.Context) error {
 	t, version, err := s.readTable(ctx)
 	old := s.view.Load()
 	if err != nil || old != nil && old.version == version {
@@ -81,9 +81,9 @@ func (s *Service) refresh(ctx context.Context) error {
 	return nil
 }
 
-func (s *Service) readTable(ctx context.Context) (t *shardtable.Table, version Version, err error) {
-	value, err := s.store.Get(ctx, s.tableKey(), ReadVersion(&version))
-	if errors.Is(err, ErrNotFound) {
+func (s *Service[S]) readTable(ctx context.Context) (t *shardtable.Table, version node.Version, err error) {
+	value, version, err := s.store.Do(ctx, get(s.tableKey()))
+	if errors.Is(err, clienterr.ErrNotFound) {
 		return shardtable.New(s.shards), version, nil
 	}
 	if err != nil {
@@ -97,13 +97,13 @@ func (s *Service) readTable(ctx context.Context) (t *shardtable.Table, version V
 
 // updateTable applies a change by compare-and-set. It retries until ctx ends or an error is permanent. The function
 // change must be idempotent, and report whether it has modified the table.
-func (s *Service) updateTable(ctx context.Context, change func(*shardtable.Table) bool) error {
+func (s *Service[S]) updateTable(ctx context.Context, change func(*shardtable.Table) bool) error {
 	defer s.markStale()
 	for backoff := 10 * time.Millisecond; ; backoff = min(2*backoff, maxTableBackoff) {
 		t, version, err := s.readTable(ctx)
 		if err == nil {
 			if modified := change(t); modified {
-				err = s.store.Put(ctx, s.tableKey(), t.Encode(), IfVersion(version), inReserve)
+				_, _, err = s.store.Do(ctx, ifVersion(put(s.tableKey(), t.Encode()), version))
 			}
 		}
 		if err == nil || permanent(err) {

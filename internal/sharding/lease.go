@@ -1,4 +1,4 @@
-package chord
+package sharding
 
 import (
 	"context"
@@ -8,8 +8,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chordkv/chord/internal/clienterr"
 	"github.com/chordkv/chord/internal/dataformat/shardtable"
 	"github.com/chordkv/chord/internal/lock"
+	"github.com/chordkv/chord/node"
 )
 
 // A member's lease is a key with a TTL. The key is created before the member's ID appears in any other key, and a
@@ -24,29 +26,30 @@ const (
 )
 
 var (
-	errLeaseLate = fmt.Errorf("%w: it was not renewed in time", ErrDeposed)
-	errLeaseGone = fmt.Errorf("%w: its key has expired or was deleted", ErrDeposed)
+	errLeaseLate = fmt.Errorf("%w: it was not renewed in time", lock.ErrDeposed)
+	errLeaseGone = fmt.Errorf("%w: its key has expired or was deleted", lock.ErrDeposed)
 )
 
 // acquireLease creates the lease key.
-func (m *member) acquireLease(ctx context.Context) error {
+func (m *member[S]) acquireLease(ctx context.Context) error {
 	m.validUntil.Store(new(lock.LeaseDeadline(m.lease)))
-	return m.store.Put(ctx, m.leaseKey(m.id), []byte(m.addr), ExpireIn(m.lease), inReserve)
+	_, _, err := m.store.Do(ctx, expiring(put(m.leaseKey(m.id), []byte(m.addr)), m.lease))
+	return err
 }
 
 // renewLease keeps the lease until the membership ends. It ends the membership if the lease is lost.
-func (m *member) renewLease() {
+func (m *member[S]) renewLease() {
 	expiry := time.AfterFunc(time.Until(*m.validUntil.Load()), func() { m.end(errLeaseLate) })
 	defer expiry.Stop()
 	for pause := m.lease / 5; sleep(m.ctx, pause); {
 		until := lock.LeaseDeadline(m.lease)
-		err := m.store.Touch(m.ctx, m.leaseKey(m.id), m.lease)
+		_, _, err := m.store.Do(m.ctx, node.Op{Kind: node.OpTouch, Key: []byte(m.leaseKey(m.id)), TTL: m.lease})
 		switch {
 		case err == nil:
 			m.validUntil.Store(&until)
 			expiry.Reset(time.Until(until))
 			pause = m.lease / 5
-		case errors.Is(err, ErrNotFound):
+		case errors.Is(err, clienterr.ErrNotFound):
 			m.end(errLeaseGone)
 		case permanent(err):
 			m.end(err)
@@ -58,7 +61,7 @@ func (m *member) renewLease() {
 
 // leaseValid reports whether the membership lasts. It reads the clock, because after a pause of the program the caller
 // can run before the timer that ends the membership.
-func (m *member) leaseValid() bool {
+func (m *member[S]) leaseValid() bool {
 	if time.Until(*m.validUntil.Load()) <= 0 {
 		m.end(errLeaseLate)
 	}
@@ -66,14 +69,14 @@ func (m *member) leaseValid() bool {
 }
 
 // hasEnded reports whether a member's lease key is known to be missing.
-func (m *member) hasEnded(id string) bool {
+func (m *member[S]) hasEnded(id string) bool {
 	version, err := m.version(m.ctx, m.leaseKey(id))
 	return err == nil && version.IsZero()
 }
 
 // monitor removes crashed members from the table, until the membership ends. Each member checks only a few others, so
 // the load on the ring grows linearly with the number of members.
-func (m *member) monitor() {
+func (m *member[S]) monitor() {
 	for sleep(m.ctx, min(m.lease/20, maxMonitorPause)) {
 		v := m.view.Load()
 		own := v.Index(m.id)
@@ -94,7 +97,7 @@ func (m *member) monitor() {
 }
 
 // endedAmong returns the IDs of the members that are known to have ended.
-func (m *member) endedAmong(members []shardtable.Member) []string {
+func (m *member[S]) endedAmong(members []shardtable.Member) []string {
 	ids := make([]string, len(members))
 	var reads sync.WaitGroup
 	for i, other := range members {

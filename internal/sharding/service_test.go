@@ -1,4 +1,4 @@
-package chord
+package sharding
 
 import (
 	"context"
@@ -12,9 +12,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/clienterr"
+	"github.com/chordkv/chord/internal/lock"
 	"github.com/chordkv/chord/internal/testutil/raced"
 	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/rpc/access"
 )
 
 // fleet runs the members of a service on a fakeRing, in virtual time. It records who runs each shard, and fails the
@@ -39,12 +42,25 @@ type fleetOwner struct {
 }
 
 type fleetMember struct {
-	*Service
+	*Service[*Shard]
 	client *fakeClient
 	addr   string
 	leave  context.CancelFunc
 	result func() error // waits for Serve
 }
+
+// Do is Service.Do with the error that package chord returns for the key of another member.
+func (m *fleetMember) Do(ctx context.Context, key string, f func(*Shard) error) error {
+	owner, err := m.Service.Do(ctx, key, f)
+	if owner != "" {
+		return &movedError{owner}
+	}
+	return err
+}
+
+type movedError struct{ Addr string }
+
+func (e *movedError) Error() string { return "moved to " + e.Addr }
 
 func withFleet(t *testing.T, shards int, test func(t *testing.T, f *fleet)) {
 	raced.Bubble(t, func(t *testing.T) {
@@ -69,7 +85,7 @@ func withFleet(t *testing.T, shards int, test func(t *testing.T, f *fleet)) {
 func (f *fleet) open(addr string) *fleetMember {
 	m := &fleetMember{client: &fakeClient{ring: f.ring}, addr: addr, result: func() error { return nil }}
 	var err error
-	if m.Service, err = openService(f.t.Context(), m.client, "s", len(f.owners)); err != nil {
+	if m.Service, err = Open(f.t.Context(), m.client, "s", len(f.owners), func(s *Shard) *Shard { return s }); err != nil {
 		f.t.Fatal(err)
 	}
 	f.members = append(f.members, m)
@@ -81,7 +97,7 @@ func (f *fleet) serve(m *fleetMember) *fleetMember {
 	done := make(chan error, 1)
 	m.leave, m.result = cancel, sync.OnceValue(func() error { return <-done })
 	go func() {
-		done <- m.Serve(ctx, m.addr, func(ctx context.Context, s *Shard) {
+		done <- m.Serve(ctx, m.addr, lock.DefaultLease, func(ctx context.Context, s *Shard) {
 			f.started(m, s)
 			<-ctx.Done()
 			if f.stopping != nil {
@@ -107,13 +123,13 @@ func (f *fleet) grow(n int) (added []*fleetMember) {
 func (f *fleet) started(m *fleetMember, s *Shard) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	o := &f.owners[s.Index]
+	o := &f.owners[s.index]
 	if o.member != nil {
-		f.t.Errorf("%s starts shard %d while %s runs it", m.addr, s.Index, o.member.addr)
+		f.t.Errorf("%s starts shard %d while %s runs it", m.addr, s.index, o.member.addr)
 	}
 	if o.shard != nil {
-		if f.longestGap = max(f.longestGap, time.Since(o.stopped)); !s.Fence.Newer(o.shard.Fence) {
-			f.t.Errorf("shard %d: the token %v follows %v", s.Index, s.Fence, o.shard.Fence)
+		if f.longestGap = max(f.longestGap, time.Since(o.stopped)); !s.fence.Newer(o.shard.fence) {
+			f.t.Errorf("shard %d: the token %v follows %v", s.index, s.fence, o.shard.fence)
 		}
 	}
 	o.member, o.shard = m, s
@@ -123,7 +139,7 @@ func (f *fleet) started(m *fleetMember, s *Shard) {
 func (f *fleet) stopped(s *Shard) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if o := &f.owners[s.Index]; o.shard == s {
+	if o := &f.owners[s.index]; o.shard == s {
 		o.member, o.stopped = nil, time.Now()
 	}
 }
@@ -164,7 +180,7 @@ func (f *fleet) settle(members ...*fleetMember) time.Duration {
 }
 
 // keyOf returns a key of the shard.
-func keyOf(s *Service, index int) string {
+func keyOf(s *Service[*Shard], index int) string {
 	for i := 0; ; i++ {
 		if key := fmt.Sprint(i); s.ShardOf(key) == index {
 			return key
@@ -178,7 +194,7 @@ func TestJoinAndLeaveMoveOnlyOneShare(t *testing.T) {
 		f.measure()
 		sixth := f.grow(1)[0]
 		f.settle(f.members...)
-		time.Sleep(2 * defaultLease)
+		time.Sleep(2 * lock.DefaultLease)
 		if starts, gap := f.measure(); starts != 256/6 || gap > time.Second/2 {
 			t.Errorf("a join started %d shards, want %d; the longest gap was %v", starts, 256/6, gap)
 		}
@@ -219,14 +235,14 @@ func TestCrashedMembersAreReplacedInTime(t *testing.T) {
 		for _, deaf := range []bool{false, true} {
 			withFleet(t, 32, func(t *testing.T, f *fleet) {
 				f.settle(f.grow(8)...)
-				time.Sleep(time.Second + f.ring.random(defaultLease/5))
+				time.Sleep(time.Second + f.ring.random(lock.DefaultLease/5))
 				f.measure()
 				for i, m := range f.members {
 					m.client.deafWatch.Store(deaf)
 					m.client.cut.Store(i < crashes)
 				}
 				took := f.settle(f.members[crashes:]...)
-				if starts, _ := f.measure(); took > defaultLease+2*time.Second || starts != 4*crashes {
+				if starts, _ := f.measure(); took > lock.DefaultLease+2*time.Second || starts != 4*crashes {
 					t.Errorf("%d crashes, watches lost: %t: %d shards started in %v", crashes, deaf, starts, took)
 				}
 				for _, m := range f.members {
@@ -246,9 +262,9 @@ func TestCrashOfTheMonitor(t *testing.T) {
 			f.settle(f.members...)
 		}
 		f.members[1].client.cut.Store(true)
-		time.Sleep(defaultLease * 7 / 10)
+		time.Sleep(lock.DefaultLease * 7 / 10)
 		f.members[0].client.cut.Store(true)
-		time.Sleep(defaultLease*3/10 + 2*time.Second)
+		time.Sleep(lock.DefaultLease*3/10 + 2*time.Second)
 		if got := f.members[3].Members(); slices.Contains(got, "m1") {
 			t.Errorf("the members are %v", got)
 		}
@@ -258,18 +274,18 @@ func TestCrashOfTheMonitor(t *testing.T) {
 func TestPartitionedOwnerStopsAndIsFenced(t *testing.T) {
 	withFleet(t, 2, func(t *testing.T, f *fleet) {
 		var cause atomic.Value
-		f.stopping = func(ctx context.Context, _ *Shard) { cause.Store(errors.Is(context.Cause(ctx), ErrDeposed)) }
+		f.stopping = func(ctx context.Context, _ *Shard) { cause.Store(errors.Is(context.Cause(ctx), lock.ErrDeposed)) }
 		f.settle(f.grow(2)...)
 		old, key := f.owner(0), keyOf(f.members[0].Service, 0)
 		old.member.client.cut.Store(true)
 		f.settle(f.owner(1).member)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if err := old.member.Do(ctx, key, func(*Shard) error { return nil }); !errors.Is(err, ErrUnavailable) || cause.Load() != true {
+		if err := old.member.Do(ctx, key, func(*Shard) error { return nil }); !errors.Is(err, clienterr.ErrUnavailable) || cause.Load() != true {
 			t.Errorf("Do returns %v; the context of run ended with ErrDeposed: %v", err, cause.Load())
 		}
 		old.member.client.cut.Store(false)
-		if err := old.shard.Txn(Put(old.shard.Key("k"), nil)); !errors.Is(err, ErrDeposed) {
+		if err := old.shard.Txn(put(old.shard.Key("k"), nil)); !errors.Is(err, lock.ErrDeposed) {
 			t.Errorf("a write of the former owner: %v", err)
 		}
 	})
@@ -306,7 +322,7 @@ func TestRestartKeepsItsShards(t *testing.T) {
 			t.Errorf("the assignment changed from %v to %v", before, got)
 		}
 		twin := f.serve(f.open("m2"))
-		if err := f.members[2].result(); !errors.Is(err, ErrConflict) {
+		if err := f.members[2].result(); !errors.Is(err, node.ErrCondition) {
 			t.Errorf("the older of two members with one address: %v", err)
 		}
 		f.settle(f.members[0], restarted, twin)
@@ -323,15 +339,15 @@ func TestReplacedMemberDoesNotReturn(t *testing.T) {
 			replacement := f.serve(f.open(old.addr))
 			f.settle(replacement)
 			replacement.client.cut.Store(crashed)
-			time.Sleep(2 * defaultLease)
+			time.Sleep(2 * lock.DefaultLease)
 			old.client.cut.Store(false)
-			time.Sleep(2 * defaultLease)
+			time.Sleep(2 * lock.DefaultLease)
 			if crashed {
 				f.settle(old)
 				return
 			}
 			f.settle(replacement)
-			if err := old.result(); !errors.Is(err, ErrConflict) {
+			if err := old.result(); !errors.Is(err, node.ErrCondition) {
 				t.Errorf("the replaced member: %v", err)
 			}
 		})
@@ -341,7 +357,7 @@ func TestReplacedMemberDoesNotReturn(t *testing.T) {
 // A member with an outdated view does not take a shard from a live owner that it has not heard of.
 func TestOutdatedViewTakesNoShard(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
-		f.ring.apply(Put("s/member/unlisted", nil, ExpireIn(time.Minute/2)), Put("s/{s/0}", []byte(fencePrefix+"unlisted")))
+		f.ring.apply(expiring(put("s/member/unlisted", nil), time.Minute/2), put("s/{s/0}", []byte(fencePrefix+"unlisted")))
 		if took := f.settle(f.grow(1)...); took < time.Minute/2-time.Second {
 			t.Errorf("the shard was taken after %v, while its holder had a lease", took)
 		}
@@ -351,16 +367,16 @@ func TestOutdatedViewTakesNoShard(t *testing.T) {
 // A claim that takes effect after its shard was reassigned must not block the next owner.
 func TestLateClaimIsCanceled(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
-		m, late := f.open("m"), make(chan Op, 1)
-		m.client.intercept.Store(new(func(ops []Op) error {
-			if !strings.HasPrefix(string(ops[0].op.Value), fencePrefix) || string(ops[0].op.Value) == fencePrefix {
+		m, late := f.open("m"), make(chan node.Op, 1)
+		m.client.intercept.Store(new(func(ops []node.Op) error {
+			if !strings.HasPrefix(string(ops[0].Value), fencePrefix) || string(ops[0].Value) == fencePrefix {
 				return nil
 			}
 			select {
 			case late <- ops[0]:
 			default:
 			}
-			return ErrUnknown
+			return node.ErrUnknown
 		}))
 		f.serve(m)
 		claim := <-late
@@ -368,7 +384,7 @@ func TestLateClaimIsCanceled(t *testing.T) {
 		if err := m.result(); err != nil {
 			t.Error(err)
 		}
-		if _, err := f.ring.apply(claim); !errors.Is(err, ErrConflict) {
+		if _, err := f.ring.apply(claim); !errors.Is(err, node.ErrCondition) {
 			t.Errorf("the late claim: got %v, want a conflict", err)
 		}
 	})
@@ -380,16 +396,16 @@ func TestUnknownOutcomeRestartsTheShard(t *testing.T) {
 		f.settle(m)
 		old := f.owner(0).shard
 		old.Memory.Store("k", "v")
-		var late []Op
-		m.client.intercept.Store(new(func(ops []Op) error {
+		var late []node.Op
+		m.client.intercept.Store(new(func(ops []node.Op) error {
 			if len(ops) == 1 {
 				return nil
 			}
 			late = ops
-			return ErrUnknown
+			return node.ErrUnknown
 		}))
-		write := Put(old.Key("k"), nil)
-		if first, second := old.Txn(write), old.Txn(write); !errors.Is(first, ErrUnknown) || !errors.Is(second, ErrDeposed) {
+		write := put(old.Key("k"), nil)
+		if first, second := old.Txn(write), old.Txn(write); !errors.Is(first, node.ErrUnknown) || !errors.Is(second, lock.ErrDeposed) {
 			t.Errorf("got %v and then %v", first, second)
 		}
 		err := m.Do(t.Context(), "k", func(s *Shard) error {
@@ -399,32 +415,32 @@ func TestUnknownOutcomeRestartsTheShard(t *testing.T) {
 			_, err := f.ring.apply(late...)
 			return err
 		})
-		if !errors.Is(err, ErrConflict) {
+		if !errors.Is(err, node.ErrCondition) {
 			t.Errorf("the late transaction: got %v, want a conflict", err)
 		}
 	})
 }
 
 func TestHandoverWaitsForRunForOneLease(t *testing.T) {
-	for _, stopTime := range []time.Duration{defaultLease / 2, 2 * defaultLease} {
+	for _, stopTime := range []time.Duration{lock.DefaultLease / 2, 2 * lock.DefaultLease} {
 		withFleet(t, 1, func(t *testing.T, f *fleet) {
 			saved := make(chan error, 2)
 			f.stopping = func(_ context.Context, s *Shard) {
-				if stopTime > defaultLease {
+				if stopTime > lock.DefaultLease {
 					f.stopped(s) // the overlap is intended
 				}
 				time.Sleep(stopTime)
-				saved <- s.Txn(Put(s.Key("state"), nil))
+				saved <- s.Txn(put(s.Key("state"), nil))
 			}
 			old := f.grow(1)[0]
 			f.settle(old)
 			next := f.grow(1)[0]
 			time.Sleep(time.Second)
 			old.leave()
-			if took := f.settle(next); took < min(stopTime, defaultLease) || took > min(stopTime, defaultLease)+time.Second {
+			if took := f.settle(next); took < min(stopTime, lock.DefaultLease) || took > min(stopTime, lock.DefaultLease)+time.Second {
 				t.Errorf("run took %v to stop, and the handover took %v", stopTime, took)
 			}
-			if err := <-saved; errors.Is(err, ErrDeposed) != (stopTime > defaultLease) {
+			if err := <-saved; errors.Is(err, lock.ErrDeposed) != (stopTime > lock.DefaultLease) {
 				t.Errorf("a write after %v: %v", stopTime, err)
 			}
 			next.Close()
@@ -446,7 +462,7 @@ func TestNoRedirectLoop(t *testing.T) {
 		for ; err == nil; time.Sleep(time.Millisecond) {
 			err = old.Do(t.Context(), "k", func(*Shard) error { return nil })
 		}
-		if moved, ok := errors.AsType[*MovedError](err); !ok || moved.Addr != next.addr {
+		if moved, ok := errors.AsType[*movedError](err); !ok || moved.Addr != next.addr {
 			t.Fatalf("got %v, want a redirect", err)
 		}
 		if err := next.Do(t.Context(), "k", func(*Shard) error { return nil }); err != nil {
@@ -471,23 +487,23 @@ func TestServeReturns(t *testing.T) {
 		key        string
 		fail, want error
 	}{
-		"if the ring is unavailable":  {"", ErrUnavailable, nil},
-		"if the table is unavailable": {"s/table", ErrUnavailable, nil},
-		"if a fence is unavailable":   {"s/{", ErrUnavailable, nil},
-		"if the token is revoked":     {"", ErrLogin, ErrLogin},
-		"if a fence is denied":        {"s/{", ErrDenied, ErrDenied},
+		"if the ring is unavailable":  {"", clienterr.ErrUnavailable, nil},
+		"if the table is unavailable": {"s/table", clienterr.ErrUnavailable, nil},
+		"if a fence is unavailable":   {"s/{", clienterr.ErrUnavailable, nil},
+		"if the token is revoked":     {"", access.ErrLogin, access.ErrLogin},
+		"if a fence is denied":        {"s/{", access.ErrDenied, access.ErrDenied},
 	} {
 		withFleet(t, 4, func(t *testing.T, f *fleet) {
 			f.settle(f.grow(2)...)
 			m, began := f.members[0], time.Now()
-			m.client.intercept.Store(new(func(ops []Op) error {
-				if strings.HasPrefix(string(ops[0].op.Key), c.key) {
+			m.client.intercept.Store(new(func(ops []node.Op) error {
+				if strings.HasPrefix(string(ops[0].Key), c.key) {
 					return c.fail
 				}
 				return nil
 			}))
 			m.leave()
-			if err := m.result(); !errors.Is(err, c.want) || time.Since(began) > 3*defaultLease {
+			if err := m.result(); !errors.Is(err, c.want) || time.Since(began) > 3*lock.DefaultLease {
 				t.Errorf("%s: Serve returned %v after %v", name, err, time.Since(began))
 			}
 			f.settle(f.members[1])
@@ -500,14 +516,14 @@ func TestReusedAddressDoesNotEndTheService(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		m := f.grow(1)[0]
 		f.settle(m)
-		m.client.intercept.Store(new(func([]Op) error {
-			return fmt.Errorf("%w; the last attempt failed with: %w", context.DeadlineExceeded, ErrStranger)
+		m.client.intercept.Store(new(func([]node.Op) error {
+			return fmt.Errorf("%w; the last attempt failed with: %w", context.DeadlineExceeded, access.ErrStranger)
 		}))
-		time.Sleep(2 * defaultLease)
+		time.Sleep(2 * lock.DefaultLease)
 		m.client.intercept.Store(nil)
 		f.settle(m)
-		m.client.intercept.Store(new(func([]Op) error { return ErrStranger }))
-		if err := m.result(); !errors.Is(err, ErrStranger) {
+		m.client.intercept.Store(new(func([]node.Op) error { return access.ErrStranger }))
+		if err := m.result(); !errors.Is(err, access.ErrStranger) {
 			t.Errorf("after reaching only strangers: %v", err)
 		}
 	})
@@ -516,11 +532,11 @@ func TestReusedAddressDoesNotEndTheService(t *testing.T) {
 func TestDoNamesWhyAShardHasNoOwner(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		m := f.open("m0")
-		m.client.intercept.Store(new(func([]Op) error { return errors.New("the store is full") }))
+		m.client.intercept.Store(new(func([]node.Op) error { return errors.New("the store is full") }))
 		f.serve(m)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if err := m.Do(ctx, "key", nil); !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "the store is full") {
+		if err := m.Do(ctx, "key", nil); !errors.Is(err, clienterr.ErrUnavailable) || !strings.Contains(err.Error(), "the store is full") {
 			t.Errorf("got %v, want it unavailable because the store is full", err)
 		}
 	})
@@ -529,7 +545,7 @@ func TestDoNamesWhyAShardHasNoOwner(t *testing.T) {
 func TestDeletedTableIsRebuilt(t *testing.T) {
 	withFleet(t, 8, func(t *testing.T, f *fleet) {
 		f.settle(f.grow(3)...)
-		f.ring.apply(Delete("s/table"))
+		f.ring.apply(del("s/table"))
 		time.Sleep(time.Second)
 		f.settle(f.members...)
 	})
@@ -542,15 +558,15 @@ func TestRandomFaults(t *testing.T) {
 		withFleet(t, 16, func(t *testing.T, f *fleet) {
 			var late sync.WaitGroup
 			defer late.Wait()
-			flaky := func(ops []Op) error {
-				if ops[0].op.Kind == node.OpGet || f.ring.random(5) > 0 {
+			flaky := func(ops []node.Op) error {
+				if ops[0].Kind == node.OpGet || f.ring.random(5) > 0 {
 					return nil
 				}
 				late.Go(func() {
-					time.Sleep(f.ring.random(2) * f.ring.random(defaultLease))
+					time.Sleep(f.ring.random(2) * f.ring.random(lock.DefaultLease))
 					f.ring.apply(ops...)
 				})
-				return ErrUnknown
+				return node.ErrUnknown
 			}
 			live := f.grow(3)
 			for range 40 {
@@ -574,7 +590,7 @@ func TestRandomFaults(t *testing.T) {
 				m.client.cut.Store(false)
 				m.client.intercept.Store(nil)
 			}
-			time.Sleep(2 * defaultLease)
+			time.Sleep(2 * lock.DefaultLease)
 			f.settle(live...)
 		})
 	}
@@ -589,7 +605,7 @@ func TestManyShardsOnASlowRing(t *testing.T) {
 		var idleAt time.Time
 		var timeouts int
 		// The ring serves 400 requests per second in order, including those whose callers have given up.
-		queue := func([]Op) error {
+		queue := func([]node.Op) error {
 			mu.Lock()
 			wait := max(0, time.Until(idleAt)) + time.Second/400
 			idleAt = time.Now().Add(wait)
@@ -599,7 +615,7 @@ func TestManyShardsOnASlowRing(t *testing.T) {
 			mu.Unlock()
 			time.Sleep(min(wait, fakeTimeout))
 			if wait > fakeTimeout {
-				return ErrUnavailable
+				return clienterr.ErrUnavailable
 			}
 			return nil
 		}

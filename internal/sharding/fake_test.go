@@ -1,14 +1,14 @@
-package chord
+package sharding
 
 import (
 	"context"
 	"fmt"
-	"iter"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/chordkv/chord/internal/clienterr"
 	"github.com/chordkv/chord/node"
 )
 
@@ -31,7 +31,7 @@ type fakeRing struct {
 
 type fakeRecord struct {
 	value   []byte
-	version Version
+	version node.Version
 	expires time.Time
 }
 
@@ -65,35 +65,35 @@ func (r *fakeRing) live(key []byte) fakeRecord {
 }
 
 // apply executes operations atomically, and returns the record of the last one.
-func (r *fakeRing) apply(ops ...Op) (rec fakeRecord, err error) {
+func (r *fakeRing) apply(ops ...node.Op) (rec fakeRecord, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, o := range ops {
-		if o.op.If != node.Always && r.live(o.op.Key).version != o.op.Version {
-			return rec, ErrConflict
+		if o.If != node.Always && r.live(o.Key).version != o.Version {
+			return rec, node.ErrCondition
 		}
 	}
 	for _, o := range ops {
-		rec = r.live(o.op.Key)
-		if rec.version.IsZero() && (o.op.Kind == node.OpGet || o.op.Kind == node.OpTouch) {
-			return rec, ErrNotFound
+		rec = r.live(o.Key)
+		if rec.version.IsZero() && (o.Kind == node.OpGet || o.Kind == node.OpTouch) {
+			return rec, clienterr.ErrNotFound
 		}
-		if o.op.Kind == node.OpGet {
+		if o.Kind == node.OpGet {
 			continue
 		}
 		r.clock++
-		rec.version = Version{Time: r.clock}
-		if o.op.TTL > 0 {
-			rec.expires = time.Now().Add(o.op.TTL)
+		rec.version = node.Version{Time: r.clock}
+		if o.TTL > 0 {
+			rec.expires = time.Now().Add(o.TTL)
 		}
-		switch o.op.Kind {
+		switch o.Kind {
 		case node.OpPut:
-			rec.value = o.op.Value
+			rec.value = o.Value
 		case node.OpDelete:
 			rec = fakeRecord{}
 		}
-		r.records[string(o.op.Key)] = rec
-		r.written(string(o.op.Key)).notify()
+		r.records[string(o.Key)] = rec
+		r.written(string(o.Key)).notify()
 	}
 	return rec, nil
 }
@@ -104,72 +104,55 @@ type fakeClient struct {
 	cut       atomic.Bool // nothing reaches the ring
 	deafWatch atomic.Bool // watches report nothing
 	// intercept, if set, sees each request first. If it returns an error, the request fails with that error.
-	intercept atomic.Pointer[func(ops []Op) error]
+	intercept atomic.Pointer[func(ops []node.Op) error]
 }
 
-func (c *fakeClient) call(ctx context.Context, ops ...Op) ([]byte, error) {
+func (c *fakeClient) call(ctx context.Context, ops ...node.Op) (rec fakeRecord, err error) {
 	last := ops[len(ops)-1]
 	if !sleep(ctx, fakeLatency+c.ring.random(fakeLatency)) {
-		return nil, ctx.Err()
+		return rec, ctx.Err()
 	}
 	if c.cut.Load() {
 		sleep(ctx, fakeTimeout)
-		return nil, fmt.Errorf("%w: cut off", ErrUnavailable)
+		return rec, fmt.Errorf("%w: cut off", clienterr.ErrUnavailable)
 	}
 	if intercept := c.intercept.Load(); intercept != nil {
 		if err := (*intercept)(ops); err != nil {
-			return nil, err
+			return rec, err
 		}
 	}
-	if last.op.Kind != node.OpGet {
-		time.Sleep(c.ring.queue(string(ops[0].op.Key)))
+	if last.Kind != node.OpGet {
+		time.Sleep(c.ring.queue(string(ops[0].Key)))
 	}
-	rec, err := c.ring.apply(ops...)
+	rec, err = c.ring.apply(ops...)
 	if !sleep(ctx, fakeLatency) {
-		return nil, fmt.Errorf("%w: %w", ErrUnknown, ctx.Err())
+		return fakeRecord{}, fmt.Errorf("%w: %w", node.ErrUnknown, ctx.Err())
 	}
-	if last.version != nil {
-		*last.version = rec.version
-	}
-	return rec.value, err
+	return rec, err
 }
 
-func (c *fakeClient) Get(ctx context.Context, key string, options ...Option) ([]byte, error) {
-	return c.call(ctx, Get(key, options...))
+func (c *fakeClient) Do(ctx context.Context, op node.Op) ([]byte, node.Version, error) {
+	rec, err := c.call(ctx, op)
+	return rec.value, rec.version, err
 }
 
-func (c *fakeClient) Put(ctx context.Context, key string, value []byte, options ...Option) error {
-	return c.Txn(ctx, Put(key, value, options...))
-}
-
-func (c *fakeClient) Touch(ctx context.Context, key string, ttl time.Duration, options ...Option) error {
-	return c.Txn(ctx, Touch(key, ttl, options...))
-}
-
-func (c *fakeClient) Delete(ctx context.Context, key string, options ...Option) error {
-	return c.Txn(ctx, Delete(key, options...))
-}
-
-func (c *fakeClient) Txn(ctx context.Context, ops ...Op) error {
+func (c *fakeClient) Txn(ctx context.Context, ops ...node.Op) error {
 	_, err := c.call(ctx, ops...)
 	return err
 }
 
-// Watch yields empty entries, because a service uses them only as a signal.
-func (c *fakeClient) Watch(ctx context.Context, key string) iter.Seq2[Entry, error] {
-	return func(yield func(Entry, error) bool) {
-		for ctx.Err() == nil {
-			c.ring.mu.Lock()
-			written := c.ring.written(key).next()
-			c.ring.mu.Unlock()
-			sleep(ctx, fakeLatency)
-			if !c.cut.Load() && !c.deafWatch.Load() && !yield(Entry{}, nil) {
-				return
-			}
-			select {
-			case <-written:
-			case <-ctx.Done():
-			}
+func (c *fakeClient) Watch(ctx context.Context, key string, changed func()) {
+	for ctx.Err() == nil {
+		c.ring.mu.Lock()
+		written := c.ring.written(key).next()
+		c.ring.mu.Unlock()
+		sleep(ctx, fakeLatency)
+		if !c.cut.Load() && !c.deafWatch.Load() {
+			changed()
+		}
+		select {
+		case <-written:
+		case <-ctx.Done():
 		}
 	}
 }

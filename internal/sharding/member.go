@@ -1,4 +1,4 @@
-package chord
+package sharding
 
 import (
 	"context"
@@ -21,32 +21,8 @@ const (
 	idPrefixLength = 10
 )
 
-// Serve makes this program a member until ctx ends. It then hands its shards over and returns nil. Keep accepting
-// requests until shortly after Serve has returned, so that [Service.Do] can redirect the late ones.
-//
-// The address is any text of up to 512 bytes that tells other programs how to reach this member. It must be unique: a
-// newer member with the same address takes over the shards, and Serve then returns [ErrConflict]. A Service allows one
-// call of Serve at a time.
-//
-// For each shard that the member gains, Serve calls run in a new goroutine, unless run is nil. Do does not wait for run
-// to initialize anything. The function must keep running until its context ends. If it returns earlier, the ownership
-// ends and the shard starts again, at most once per second.
-//
-// When a shard has to move, Serve waits for the calls of Do, ends the context of run, and waits for run to return.
-// Until then, run can still save its state with [Shard.Txn]. After the length of one lease, the shard moves anyway.
-//
-// The member renews a lease of 10 seconds. The only option is [ExpireIn], which sets another length of at least 100 ms.
-// If the member crashes, its shards move when the lease expires. If the member loses its lease, the contexts of run end
-// at once with the cause [ErrDeposed], and Serve joins again. Serve waits out any outage of the ring, and returns only
-// permanent errors, such as [ErrDenied].
-func (s *Service) Serve(ctx context.Context, addr string, run func(context.Context, *Shard), options ...Option) error {
-	lease, err := leaseLength(options)
-	if err != nil {
-		return s.wrap(err)
-	}
-	if o := Get("", options...); o.version != nil || o.op.If != node.Always || o.op.Level != Get("").op.Level {
-		return s.wrap(fmt.Errorf("%w: the only option of Serve is ExpireIn", node.ErrInvalid))
-	}
+// Serve makes this program a member until ctx ends, and calls run, which may be nil, for each shard that it gains.
+func (s *Service[S]) Serve(ctx context.Context, addr string, lease time.Duration, run func(context.Context, S)) error {
 	if addr == "" || len(addr) > maxMemberAddr || !utf8.ValidString(addr) {
 		return s.wrap(fmt.Errorf("%w: the address must be UTF-8 text of 1 to %d bytes", node.ErrInvalid, maxMemberAddr))
 	}
@@ -55,14 +31,14 @@ func (s *Service) Serve(ctx context.Context, addr string, run func(context.Conte
 	}
 	defer s.serving.Store(false)
 	if run == nil {
-		run = func(ctx context.Context, _ *Shard) { <-ctx.Done() }
+		run = func(ctx context.Context, _ S) { <-ctx.Done() }
 	}
-	call := &serveCall{idPrefix: rand.Text()[:idPrefixLength], addr: addr, lease: lease, run: run}
+	call := &serveCall[S]{idPrefix: rand.Text()[:idPrefixLength], addr: addr, lease: lease, run: run}
 	for active := ctx.Err() == nil; active; active = sleep(ctx, retryPause) {
 		if s.ctx.Err() != nil {
 			return s.wrap(context.Cause(s.ctx))
 		}
-		m := &member{Service: s, serveCall: call, id: call.idPrefix + rand.Text(), owned: make([]atomic.Pointer[Shard], s.shards)}
+		m := &member[S]{Service: s, serveCall: call, id: call.idPrefix + rand.Text(), owned: make([]atomic.Pointer[ownership[S]], s.shards)}
 		m.fenceSteps = make(chan struct{}, maxFenceSteps)
 		if err := m.serve(ctx); permanent(err) || errors.Is(err, errReplaced) {
 			return s.wrap(err)
@@ -71,25 +47,25 @@ func (s *Service) Serve(ctx context.Context, addr string, run func(context.Conte
 	return nil
 }
 
-var errReplaced = fmt.Errorf("%w: a newer member has the same address", ErrConflict)
+var errReplaced = fmt.Errorf("%w: a newer member has the same address", node.ErrCondition)
 
 // serveCall is what the successive memberships of one call of Serve have in common.
-type serveCall struct {
+type serveCall[S any] struct {
 	idPrefix string // begins their IDs
 	addr     string
 	lease    time.Duration
-	run      func(context.Context, *Shard)
+	run      func(context.Context, S)
 	joined   atomic.Bool // one of them has been in the table
 }
 
 // member is this program's part in a service for the duration of one lease.
-type member struct {
-	*Service
-	*serveCall
+type member[S any] struct {
+	*Service[S]
+	*serveCall[S]
 	id         string
 	validUntil atomic.Pointer[time.Time]
-	owned      []atomic.Pointer[Shard] // by index; set from the start of a shard until its handover is complete
-	fenceSteps chan struct{}           // a semaphore; see maxFenceSteps
+	owned      []atomic.Pointer[ownership[S]] // by index; set from the start of a shard until its handover is complete
+	fenceSteps chan struct{}                  // a semaphore; see maxFenceSteps
 
 	ctx context.Context // ends when the member must stop at once
 	end context.CancelCauseFunc
@@ -97,7 +73,7 @@ type member struct {
 
 // serve joins the service and runs the member's shards. It leaves the service when stay ends. It returns the reason for
 // which the membership has ended.
-func (m *member) serve(stay context.Context) error {
+func (m *member[S]) serve(stay context.Context) error {
 	m.ctx, m.end = context.WithCancelCause(context.WithoutCancel(stay))
 	defer m.end(nil)
 	defer context.AfterFunc(m.Service.ctx, func() { m.end(context.Cause(m.Service.ctx)) })()
@@ -115,13 +91,13 @@ func (m *member) serve(stay context.Context) error {
 	m.end(m.runShards(stay))
 	tasks.Wait()
 	err := context.Cause(m.ctx)
-	m.cleanUp(stay.Err() == nil && errors.Is(err, ErrDeposed))
+	m.cleanUp(stay.Err() == nil && errors.Is(err, lock.ErrDeposed))
 	return err
 }
 
 // register keeps the member in the table until stay ends, and then marks it as leaving. It has its own goroutine, so
 // that shards start and stop on time while it competes for the table.
-func (m *member) register(stay context.Context) {
+func (m *member[S]) register(stay context.Context) {
 	joining, cancel := context.WithCancel(m.ctx)
 	defer cancel()
 	defer context.AfterFunc(stay, cancel)()
@@ -143,7 +119,7 @@ func (m *member) register(stay context.Context) {
 		return
 	}
 	// One lease is for the shards to stop, and one for the ring to record that. Serve must return even if it cannot.
-	limit := time.AfterFunc(2*m.lease, func() { m.end(fmt.Errorf("%w: the handover has timed out", ErrDeposed)) })
+	limit := time.AfterFunc(2*m.lease, func() { m.end(fmt.Errorf("%w: the handover has timed out", lock.ErrDeposed)) })
 	defer limit.Stop()
 	if err := m.updateTable(m.ctx, func(t *shardtable.Table) bool { return t.Leave(m.id) }); err != nil {
 		m.end(err)
@@ -153,7 +129,7 @@ func (m *member) register(stay context.Context) {
 
 // join adds the member to the table. A program that joins again after losing its lease must not take its address back
 // from the program that has replaced it meanwhile.
-func (m *member) join(ctx context.Context) error {
+func (m *member[S]) join(ctx context.Context) error {
 	if m.joined.Load() {
 		if err := m.checkNotReplaced(ctx); err != nil {
 			return err
@@ -167,7 +143,7 @@ func (m *member) join(ctx context.Context) error {
 }
 
 // checkNotReplaced returns errReplaced if a live member of another program has this member's address.
-func (m *member) checkNotReplaced(ctx context.Context) error {
+func (m *member[S]) checkNotReplaced(ctx context.Context) error {
 	t, _, err := m.readTable(ctx)
 	if err != nil {
 		return err
@@ -189,7 +165,7 @@ func (m *member) checkNotReplaced(ctx context.Context) error {
 
 // runShards starts and stops shards as the table changes. It returns when the member has left or ended, and all its
 // shards have stopped.
-func (m *member) runShards(stay context.Context) error {
+func (m *member[S]) runShards(stay context.Context) error {
 	running := make(map[int]context.CancelFunc)
 	stopped := make(chan int, m.shards)
 	for leave := stay.Done(); m.ctx.Err() == nil; {
@@ -225,7 +201,7 @@ func (m *member) runShards(stay context.Context) error {
 
 // reconcile starts a goroutine for each assigned shard that has none, and tells the goroutines of all other shards to
 // hand over. A goroutine sends its shard's index to stopped when it is done.
-func (m *member) reconcile(shards []int, running map[int]context.CancelFunc, stopped chan<- int) {
+func (m *member[S]) reconcile(shards []int, running map[int]context.CancelFunc, stopped chan<- int) {
 	assigned := make([]bool, m.shards)
 	for _, index := range shards {
 		assigned[index] = true
@@ -248,7 +224,7 @@ func (m *member) reconcile(shards []int, running map[int]context.CancelFunc, sto
 }
 
 // shard returns the member's ownership of a shard, or nil. The ownership may be in the middle of a handover.
-func (m *member) shard(index int) *Shard {
+func (m *member[S]) shard(index int) *ownership[S] {
 	if shard := m.owned[index].Load(); shard != nil && m.leaseValid() {
 		return shard
 	}
@@ -258,10 +234,10 @@ func (m *member) shard(index int) *Shard {
 // cleanUp deletes the lease and the row of a member that has ended. If the program is about to rejoin, the row stays,
 // so that the next membership can inherit its shards. If cleanUp fails, the lease expires and another member removes
 // the row.
-func (m *member) cleanUp(rejoining bool) {
+func (m *member[S]) cleanUp(rejoining bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), lock.ReleaseTimeout)
 	defer cancel()
-	if err := m.store.Delete(ctx, m.leaseKey(m.id)); err == nil && !rejoining {
+	if _, _, err := m.store.Do(ctx, del(m.leaseKey(m.id))); err == nil && !rejoining {
 		_ = m.updateTable(ctx, func(t *shardtable.Table) bool { return t.Remove(m.id) })
 	}
 }

@@ -1,10 +1,13 @@
-package chord
+package sharding
 
 import (
 	"context"
 	"errors"
 	"strings"
 	"time"
+
+	"github.com/chordkv/chord/internal/clienterr"
+	"github.com/chordkv/chord/node"
 )
 
 // A shard's fence key names its holder. A member claims the shard by compare-and-set, but only if the fence is free or
@@ -31,25 +34,25 @@ const (
 // fence is the state of a fence key.
 type fence struct {
 	holder  string // empty if the shard is free
-	version Version
+	version node.Version
 }
 
 // shardClaim is a member's attempt to hold one shard. One goroutine uses it.
-type shardClaim struct {
-	*member
+type shardClaim[S any] struct {
+	*member[S]
 	index int
 	key   string
 	// replaces is the version on which the latest write of the fence was conditional, or nil if there was no write.
-	replaces *Version
+	replaces *node.Version
 }
 
 // hold claims a shard and runs it until assigned ends, and then hands the shard over.
-func (m *member) hold(assigned context.Context, index int) {
-	c := &shardClaim{member: m, index: index, key: m.fenceKey(index)}
+func (m *member[S]) hold(assigned context.Context, index int) {
+	c := &shardClaim[S]{member: m, index: index, key: m.fenceKey(index)}
 	defer m.changed.notify()
 	defer m.owned[index].Store(nil)
 	for assigned.Err() == nil {
-		var token Version
+		var token node.Version
 		c.poll(assigned, func() (done bool, err error) {
 			token, err = c.claim()
 			return !token.IsZero(), err
@@ -58,7 +61,7 @@ func (m *member) hold(assigned context.Context, index int) {
 			break
 		}
 		started := time.Now()
-		m.own(assigned, &Shard{Index: index, Fence: token, store: m.store, fenceKey: c.key})
+		m.own(assigned, &Shard{index: index, fence: token, store: m.store, fenceKey: c.key})
 		sleep(assigned, restartInterval-time.Since(started))
 	}
 	if c.replaces != nil {
@@ -73,7 +76,7 @@ func (m *member) hold(assigned context.Context, index int) {
 }
 
 // poll repeats step until it is done or ctx ends. A permanent error ends the membership, and therefore ctx.
-func (c *shardClaim) poll(ctx context.Context, step func() (done bool, err error)) {
+func (c *shardClaim[S]) poll(ctx context.Context, step func() (done bool, err error)) {
 	for pause := minFencePoll; ctx.Err() == nil; pause = min(pause*3/2, maxFencePoll) {
 		select {
 		case c.fenceSteps <- struct{}{}:
@@ -94,7 +97,7 @@ func (c *shardClaim) poll(ctx context.Context, step func() (done bool, err error
 }
 
 // claim tries to write the member's ID to the fence. It returns the new version, or zero if it has not succeeded.
-func (c *shardClaim) claim() (token Version, err error) {
+func (c *shardClaim[S]) claim() (token node.Version, err error) {
 	f, err := c.read(c.ctx)
 	if err != nil {
 		return token, err
@@ -106,22 +109,22 @@ func (c *shardClaim) claim() (token Version, err error) {
 		}
 	}
 	c.replaces = &f.version
-	err = c.store.Put(c.ctx, c.key, []byte(fencePrefix+c.id), IfVersion(f.version), ReadVersion(&token), inReserve)
+	_, token, err = c.store.Do(c.ctx, ifVersion(put(c.key, []byte(fencePrefix+c.id)), f.version))
 	return token, err
 }
 
 // release tries to free the fence. A claim with an unknown outcome could still take effect, and would leave the shard
 // with a live holder that never releases it. release therefore also overwrites the version that the claim expects.
-func (c *shardClaim) release() (done bool, err error) {
+func (c *shardClaim[S]) release() (done bool, err error) {
 	f, err := c.read(c.ctx)
 	if err == nil && (f.holder == c.id || f.version == *c.replaces) {
-		err = c.store.Put(c.ctx, c.key, []byte(fencePrefix), IfVersion(f.version), inReserve)
+		_, _, err = c.store.Do(c.ctx, ifVersion(put(c.key, []byte(fencePrefix)), f.version))
 	}
 	return err == nil, err
 }
 
 // succeeded reports whether another member has claimed the released shard, or no other member is going to.
-func (c *shardClaim) succeeded(ctx context.Context) (bool, error) {
+func (c *shardClaim[S]) succeeded(ctx context.Context) (bool, error) {
 	if next := c.view.Load().addrs[c.index]; next == "" || next == c.addr {
 		return true, nil
 	}
@@ -129,9 +132,10 @@ func (c *shardClaim) succeeded(ctx context.Context) (bool, error) {
 	return f.holder != "", err
 }
 
-func (c *shardClaim) read(ctx context.Context) (f fence, err error) {
-	value, err := c.store.Get(ctx, c.key, ReadVersion(&f.version))
-	if errors.Is(err, ErrNotFound) {
+func (c *shardClaim[S]) read(ctx context.Context) (f fence, err error) {
+	value, version, err := c.store.Do(ctx, get(c.key))
+	f.version = version
+	if errors.Is(err, clienterr.ErrNotFound) {
 		return f, nil
 	}
 	if err != nil {
@@ -147,7 +151,7 @@ func (c *shardClaim) read(ctx context.Context) (f fence, err error) {
 
 // own admits calls of Do and calls run, until the shard has to stop. It returns when the calls and run have finished,
 // or have had one lease to do so.
-func (m *member) own(assigned context.Context, s *Shard) {
+func (m *member[S]) own(assigned context.Context, s *Shard) {
 	ctx, end := context.WithCancelCause(m.ctx)
 	defer end(errOwnershipEnded)
 	open, drain := context.WithCancel(assigned)
@@ -157,14 +161,15 @@ func (m *member) own(assigned context.Context, s *Shard) {
 		drain()
 		end(cause)
 	}
-	m.owned[s.Index].Store(s)
+	handle := m.handle(s)
+	m.owned[s.index].Store(&ownership[S]{s, handle})
 	m.changed.notify()
 
 	returned, finished := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(returned)
 		defer drain()
-		m.run(ctx, s)
+		m.run(ctx, handle)
 	}()
 	<-open.Done()
 	go func() {
