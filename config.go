@@ -17,6 +17,7 @@ import (
 
 	"github.com/chordkv/chord/internal/base/network"
 	"github.com/chordkv/chord/internal/base/platform"
+	"github.com/chordkv/chord/internal/clienterr"
 	"github.com/chordkv/chord/internal/host"
 	"github.com/chordkv/chord/rpc/access"
 )
@@ -133,13 +134,13 @@ func inGo(err error) error {
 	if err == nil {
 		return nil
 	}
-	return &rewordedError{err, setting.ReplaceAllStringFunc(err.Error(), func(name string) string {
+	return clienterr.Reword(err, setting.ReplaceAllStringFunc(err.Error(), func(name string) string {
 		var field strings.Builder
 		for word := range strings.SplitSeq(strings.TrimPrefix(strings.TrimPrefix(name, "--"), "bootstrap-"), "-") {
 			field.WriteString(strings.ToUpper(word[:1]) + word[1:])
 		}
 		return "Config." + spelling.Replace(field.String())
-	})}
+	}))
 }
 
 // Slog adapts a slog.Logger for use as Config.Log. The returned logger writes to l.

@@ -67,6 +67,9 @@ func hideInternalKeys(err error) error {
 	})}
 }
 
+// Reword returns an error that wraps err, but has another text.
+func Reword(err error, text string) error { return &rewordedError{err, text} }
+
 // rewordedError is an error with a text for the users of package chord.
 type rewordedError struct {
 	error

@@ -10,9 +10,8 @@
 // The table says who should own a shard, and the fence says who does. A handover writes only the fence, so contention
 // for the table can delay a join, but leaves no shard without an owner. See docs/decisions/0035-sharded-services.md.
 //
-//   - service.go: routing a key to its owner.
+//   - service.go: routing a key to its owner, and the operations on the ring.
 //   - table.go: following and changing the table.
 //   - member.go, lease.go: joining, staying alive and leaving.
 //   - handover.go, shard.go: claiming a shard, and the transactions of its owner.
-//   - store.go: the operations on the ring.
 package sharding

@@ -395,7 +395,6 @@ func TestUnknownOutcomeRestartsTheShard(t *testing.T) {
 		m := f.grow(1)[0]
 		f.settle(m)
 		old := f.owner(0).shard
-		old.Memory.Store("k", "v")
 		var late []node.Op
 		m.client.intercept.Store(new(func(ops []node.Op) error {
 			if len(ops) == 1 {
@@ -409,8 +408,8 @@ func TestUnknownOutcomeRestartsTheShard(t *testing.T) {
 			t.Errorf("got %v and then %v", first, second)
 		}
 		err := m.Do(t.Context(), "k", func(s *Shard) error {
-			if _, kept := s.Memory.Load("k"); kept {
-				t.Error("the memory was kept")
+			if s == old {
+				t.Error("the handle, which has the application's memory, was kept")
 			}
 			_, err := f.ring.apply(late...)
 			return err
@@ -476,7 +475,7 @@ func TestRunThatReturnsStartsAgain(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
 		var starts atomic.Int32
-		if err := f.open("m").Serve(ctx, "m", func(context.Context, *Shard) { starts.Add(1) }); err != nil || starts.Load() != 10 {
+		if err := f.open("m").Serve(ctx, "m", lock.DefaultLease, func(context.Context, *Shard) { starts.Add(1) }); err != nil || starts.Load() != 10 {
 			t.Errorf("%d starts in 10 s, and the error %v", starts.Load(), err)
 		}
 	})

@@ -7,7 +7,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/chordkv/chord/internal/base/errlike"
 	"github.com/chordkv/chord/internal/clienterr"
 	"github.com/chordkv/chord/internal/lock"
 	"github.com/chordkv/chord/node"
@@ -31,7 +30,7 @@ type ownership[S any] struct {
 	handle S
 }
 
-var errOwnershipEnded = errlike.New(lock.ErrDeposed, "the ownership has ended")
+var errOwnershipEnded = clienterr.Reword(lock.ErrDeposed, "the ownership has ended")
 
 // Index returns the number of the shard.
 func (s *Shard) Index() int { return s.index }

@@ -94,23 +94,22 @@
 //
 // Memory is in memory.go and memory_*.go. Pebble is in these files:
 //
-//   - pebble.go, pebble_close.go, options.go, syncmode.go, metrics.go: opening, closing, settings and metrics.
+//   - pebble.go, options.go, metrics.go: opening, closing, settings and metrics.
 //   - verify.go: checking the files before Pebble opens them.
-//   - pebble_write.go, pebble_read.go, pebble_getter.go, pebble_snapshot.go, pebble_view.go: writes, syncs and reads.
-//   - pebble_drop.go: removing single records.
+//   - pebble_write.go, pebble_read.go, pebble_getter.go, pebble_snapshot.go: writes, syncs and reads.
 //   - pebble_large.go: the memory for large records.
-//   - pebble_ingest.go, pebble_bottom.go, pebble_droprange.go, pebble_fence.go: writing and dropping whole key ranges.
-//   - pebble_readbatch.go, yield*.go: reading them, and yielding the CPU meanwhile.
-//   - pebble_promises.go, pebble_restored.go: election state, and its use after a restore.
+//   - pebble_ingest.go, pebble_drop.go, pebble_fence.go: writing whole key ranges, and dropping records and ranges.
+//   - pebble_readbatch.go, yield*.go: reading whole key ranges, and yielding the CPU meanwhile.
+//   - pebble_promises.go: election state, and its use after a restore.
 //   - pebble_tombstones.go, pebble_expiry.go, pebble_counts.go: the index of tombstones and expiry times.
 //   - pebble_tree.go, pebble_recount.go, pebble_oldtree.go, pebble_census.go: storing and maintaining the summaries.
 //   - pebble_cache.go: the sizes of the caches, which keys enter the key cache, and its consistency with the database.
 //   - pebble_direct.go, pebble_readahead.go: direct and concurrent reads of uncached keys.
-//   - pebble_scrub.go, pebble_lost.go, pebble_mismatch.go: finding and recording corruption.
+//   - pebble_scrub.go, pebble_lost.go: finding and recording corruption.
 //   - pebble_salvage.go, pebble_excise.go, pebble_originals.go: removing corrupt blocks.
-//   - pebble_deleted.go, pebble_halt.go: noticing deleted files, and stopping after a fatal error.
-//   - pebble_reclaim.go, pebble_sweep.go, pebble_shrink.go: returning disk space and memory.
-//   - pebble_health.go, runclock.go: detecting a slow disk.
+//   - pebble_deleted.go: noticing deleted files, and stopping after a fatal error.
+//   - pebble_sweep.go: returning disk space and memory.
+//   - pebble_health.go: detecting a slow disk.
 //   - pebble_compact.go: scheduling compactions, and slowing writes while they are behind.
 //
 // For both stores, digest.go and internals.go provide the comparison of replicas and the methods that only this module
@@ -119,8 +118,8 @@
 // The data directory:
 //
 //   - dir.go, dir_lock.go: opening and locking the directory.
-//   - identity.go, dir_identity.go, founders.go, clock.go, replacefile.go: its small files.
-//   - backup.go, backup_files.go, restore.go, inspect.go: backups, restores and offline checks.
+//   - identity.go, founders.go, clock.go: its small files.
+//   - backup.go, restore.go, inspect.go: backups, restores and offline checks.
 //   - rebuild.go, rebuild_swap.go: replacing a corrupt store with its readable records.
 //   - format.go, downgrade.go: raising and lowering the data format.
 package store
