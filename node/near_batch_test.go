@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -97,6 +98,43 @@ func TestNearBatchOfLargeValues(t *testing.T) {
 			}
 			if near == 0 || near > 16 {
 				c.t.Errorf("near reads returned %d MiB, want 1 to 16", near)
+			}
+		}
+	})
+}
+
+// Single gets wait for that memory at a replica, because their values would block the stream to the owner.
+func TestLargeNearReadsAreNotForwarded(t *testing.T) {
+	inCluster(t, 13, quiet(), func(c *cluster) {
+		c.bootstrap(3, 1)
+		get := node.Op{Kind: node.OpGet, Key: []byte("k")}
+		c.do(c.owner("k"), node.Op{Kind: node.OpPut, Key: get.Key, Value: make([]byte, 1<<20)})
+		time.Sleep(10 * time.Second)
+		c.hearAll()
+		replica := c.group("k")[1]
+		for range 2 { // the second round would be slower if the abandoned reads had kept their memory
+			var reads sync.WaitGroup
+			began := time.Now()
+			for range 40 {
+				reads.Go(func() {
+					if r, err := replica.Do(c.t.Context(), get); err != nil || len(r.Value) != 1<<20 || !r.Owner.IsZero() {
+						c.t.Errorf("got %d bytes from the owner %v (%v), want a near read", len(r.Value), r.Owner, err)
+					}
+				})
+			}
+			time.Sleep(delay / 4)
+			impatient, cancel := context.WithTimeout(c.t.Context(), delay/4)
+			for range 20 {
+				reads.Go(func() {
+					if _, err := replica.Do(impatient, get); err == nil {
+						c.t.Error("a get has succeeded in less than a round trip")
+					}
+				})
+			}
+			reads.Wait()
+			cancel()
+			if took := time.Since(began); took != 3*delay {
+				c.t.Errorf("40 MiB took %v, want three round trips of at most 16 MiB", took)
 			}
 		}
 	})

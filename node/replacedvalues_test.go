@@ -533,3 +533,31 @@ func TestEarlierStallRefusesNoWrites(t *testing.T) {
 		all.Wait()
 	})
 }
+
+// Each single get has its own task, so a slow disk would let all of them load their values at once.
+func TestGetsOfHugeValuesShareABudget(t *testing.T) {
+	for server, role := range []string{"owner", "replica"} {
+		t.Run(role, func(t *testing.T) {
+			inBigValueRing(t, func(r *bigValueRing) {
+				keys, store := r.fill(r.procs[0], 2*budgetValues, 1), r.stores[server]
+				r.hearAll()
+				store.estimates.Store(true)
+				store.readLatency.Store(int64(50 * time.Millisecond))
+				before := store.reads.Load()
+				var gets sync.WaitGroup
+				for _, key := range keys {
+					gets.Go(func() {
+						if got, err := r.procs[server].Do(r.t.Context(), node.Op{Kind: node.OpGet, Key: key}); len(got.Value) != bigValueBytes {
+							r.t.Errorf("get %s: %d bytes (%v)", key, len(got.Value), err)
+						}
+					})
+				}
+				time.Sleep(25 * time.Millisecond)
+				if loading := store.reads.Load() - before; loading == 0 || loading > budgetValues {
+					r.t.Errorf("%d values are being loaded, want 1 to %d", loading, budgetValues)
+				}
+				gets.Wait()
+			})
+		})
+	}
+}

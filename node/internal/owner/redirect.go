@@ -21,7 +21,14 @@ var ErrElecting = &kv.SupersededError{}
 //   - ErrElecting, if a virtual node of this server is about to be elected
 //   - the error of the last election, usually a kv.ClosedError, if elections have been failing for some time
 //   - kv.ErrNotReady, if no virtual node of this server is in the ring
-func (o *Owner) WhyUnowned(id ring.ID) error {
+func (o *Owner) WhyUnowned(id ring.ID) error { return o.whyUnowned(id, true) }
+
+// WhyUnownedWithoutHint is WhyUnowned for a caller that redirects nobody. The hint can cost a search of the finger tables.
+func (o *Owner) WhyUnownedWithoutHint(id ring.ID) error { return o.whyUnowned(id, false) }
+
+var errNoHint = &kv.NotOwnerError{}
+
+func (o *Owner) whyUnowned(id ring.ID, withHint bool) error {
 	n := o.nearestNode(id)
 	if n == nil {
 		return kv.ErrNotReady
@@ -32,6 +39,9 @@ func (o *Owner) WhyUnowned(id ring.ID) error {
 		return &kv.NotOwnerError{Hint: cmp.Or(o.ownerByPromise(id), kv.FirstSuccessor(snap.View))}
 	}
 	if !snap.Arc.Contains(id) || n.Yields() {
+		if !withHint {
+			return errNoHint
+		}
 		hint := cmp.Or(o.ownerByPromise(id), o.ring.Hint(id))
 		// The caller's successor list has skipped some nodes, and the predecessor is one of them.
 		if hint.IsZero() && !snap.Arc.Contains(id) {

@@ -13,6 +13,10 @@ import (
 // read answers gets without a turn where it can. That is the case if the local store has a committed record of the key,
 // and no transaction on the key's tag is unfinished. The other gets wait in their queues.
 func (s *Server) read(jobs []*job) {
+	if len(jobs) == 1 { // a client with large values gets one at a time
+		loading, _ := s.beginLoad(s.Context, jobs[0].place, jobs[0].Key) // a stopped server fails the read below
+		defer s.releaseValues(&s.values.reading, loading)
+	}
 	s.readAhead(jobs)
 	found := make([]foundRecord, 0, len(jobs))
 	var queued, unchecked []*job
@@ -145,13 +149,22 @@ func (j *job) mayHold(value []byte) bool {
 		return true
 	}
 	j.heldBytes = len(value)
-	return j.server.largeReads.hold(j)
+	return j.server.largeReads.hold(postponedRead{bytes: j.heldBytes, job: j})
 }
 
 // releaseLarge returns bytes to the memory limit for large values, and resumes the postponed reads that now fit.
 func (s *Server) releaseLarge(bytes int) {
-	if resumed := s.largeReads.release(bytes); len(resumed) > 0 {
-		s.Runtime.Go(func() { s.read(resumed) })
+	var jobs []*job
+	resumed := s.largeReads.release(bytes)
+	for _, r := range resumed {
+		if r.job == nil {
+			s.Runtime.Go(r.near)
+		} else {
+			jobs = append(jobs, r.job)
+		}
+	}
+	if owned := jobs; len(owned) > 0 { // a closure over jobs would allocate in every call
+		s.Runtime.Go(func() { s.read(owned) })
 	}
 }
 

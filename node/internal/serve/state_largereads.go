@@ -14,15 +14,22 @@ const (
 type largeReads struct {
 	mu      sync.Mutex
 	bytes   int
-	waiting []*job // have dropped their values, and read them again when memory is available
+	waiting []postponedRead
 }
 
-// hold reserves the heldBytes of a read and reports true, if they fit. Otherwise it queues the read and reports false.
-func (l *largeReads) hold(read *job) bool {
+// postponedRead has dropped its value, and reads it again when memory is available.
+type postponedRead struct {
+	bytes int
+	job   *job   // at the owner
+	near  func() // repeats a near read, if job is nil
+}
+
+// hold reserves the bytes of a read and reports true, if they fit. Otherwise it queues the read and reports false.
+func (l *largeReads) hold(read postponedRead) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.waiting) == 0 && l.fits(read.heldBytes) {
-		l.bytes += read.heldBytes
+	if len(l.waiting) == 0 && l.fits(read.bytes) {
+		l.bytes += read.bytes
 		return true
 	}
 	l.waiting = append(l.waiting, read)
@@ -41,14 +48,14 @@ func (l *largeReads) tryHold(bytes int) bool {
 }
 
 // release frees reserved memory. It returns the queued reads that now fit, and has already reserved their memory.
-func (l *largeReads) release(bytes int) (resume []*job) {
+func (l *largeReads) release(bytes int) (resume []postponedRead) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.bytes -= bytes
-	for len(l.waiting) > 0 && l.fits(l.waiting[0].heldBytes) {
-		l.bytes += l.waiting[0].heldBytes
+	for len(l.waiting) > 0 && l.fits(l.waiting[0].bytes) {
+		l.bytes += l.waiting[0].bytes
 		resume = append(resume, l.waiting[0])
-		l.waiting[0] = nil
+		l.waiting[0] = postponedRead{}
 		l.waiting = l.waiting[1:]
 	}
 	return resume

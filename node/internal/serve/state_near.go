@@ -18,6 +18,7 @@ type nearBatch struct {
 	fallBack func(indexes []int) // must not block
 	sampled  env.Stamp           // see Env.Sample
 	budget   readBudget          // for the values in the local store
+	dropped  int                 // size of a value in the local store for which there was no memory
 
 	// mu guards the fields below once the first RPC has been sent. A decided read no longer changes.
 	mu        sync.Mutex
@@ -26,6 +27,7 @@ type nearBatch struct {
 	inFlight  int // calls whose responses have not been handled
 	closed    bool
 	heldBytes int // bytes that the batch's values take up in Server.largeReads
+	unused    int // the part of heldBytes that was reserved before the batch began, and that no value uses yet
 }
 
 // count records a peer's response, and returns the reads that it decides. The result reuses the memory of c.reads.

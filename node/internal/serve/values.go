@@ -27,7 +27,8 @@ import (
 //   - The gathered reads of turns wait for a third budget, and so do the rollbacks that fetch dropped values. Those that
 //     hold it wait only for replicas.
 //   - While that memory is scarce, every read of a turn that may be large is first charged as one of the largest
-//     values to a fourth budget. Otherwise a slow disk would let any number of turns read at once.
+//     values to a fourth budget. Otherwise a slow disk would let any number of turns read at once. Single gets
+//     of values that may be huge share that budget, because each of them has its own task.
 //   - The Runner has its own budget for the values that it gets, until it calls view.Forget.
 //   - The records that result from such writes stay in memory until the slowest replica has responded. A replica with
 //     too large a backlog of them is skipped like a suspected one.
@@ -88,6 +89,9 @@ func (t *turn) useLatest(j *job) (*cell, error) {
 
 // sizeBound is readahead.Store.SizeBound. It reports false if the store has no estimate.
 func (s *Server) sizeBound(place ring.ID, key []byte) (bytes int, known bool) {
+	if s.replica.Store == nil {
+		return 0, false
+	}
 	store := s.replica.Store.ReadAhead()
 	if store == nil {
 		return 0, false
@@ -117,6 +121,22 @@ func (t *turn) readStored(place ring.ID, key []byte) (kv.Record, error) {
 	}
 	defer s.releaseValues(&v.reading, largest)
 	return s.replica.ReadBy(t.keyRange.Ballot, place, key)
+}
+
+// hugeValue is the size from which a few dozen concurrent reads from the disk could exhaust a server's memory.
+const hugeValue = 1 << 20
+
+// beginLoad waits until a get may read its key from the local store. Unless there is an error, the caller must release
+// the returned bytes from values.reading.
+func (s *Server) beginLoad(ctx context.Context, place ring.ID, key []byte) (bytes int, err error) {
+	if bytes, _ = s.sizeBound(place, key); bytes < hugeValue {
+		return 0, nil
+	}
+	bytes = min(bytes, s.replica.ValueBudget()/4)
+	if err := s.awaitValues(ctx, &s.values.reading, bytes); err != nil {
+		return 0, err
+	}
+	return bytes, nil
 }
 
 // tryHold charges a needed value, and reports false if it does not fit now.
