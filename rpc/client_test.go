@@ -7,10 +7,13 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
@@ -97,6 +100,47 @@ func TestClientLearnsOwnersAndGoesToThemDirectly(t *testing.T) {
 		}
 		if got := look(r, func() int { return r.forwards }); got != 0 {
 			t.Errorf("forwarded once the arcs were known: got %d, want 0", got)
+		}
+	})
+}
+
+// The response to a near read names no owner.
+func TestClientThatOnlyReadsFindsOwners(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		r := newFakeRing(t, 5)
+		writer := r.client(nil)
+		for i := range 200 {
+			mustPut(t, writer, i)
+		}
+		r.set(func() { r.nearReads = true })
+		nearReads := func(c *rpc.Client, gets int) int {
+			r.set(func() { r.forwards = 0 })
+			for i := range gets {
+				mustGet(t, c, i%200)
+			}
+			return look(r, func() int { return r.forwards })
+		}
+		reader := r.client(nil)
+		if first, later := nearReads(reader, 200), nearReads(reader, 200); first == 0 || later != 0 {
+			t.Errorf("near reads among the first 200 gets and the next: got %d and %d, want some and 0", first, later)
+		}
+
+		// A client behind a firewall keeps reading through the server that it can reach, and hardly tries the others.
+		var refused atomic.Int32
+		entry := r.all()[0].self.Addr
+		confined := r.client(func(cfg *rpc.ClientConfig) {
+			cfg.DialOptions = []grpc.DialOption{grpc.WithChainUnaryInterceptor(func(
+				ctx context.Context, method string, request, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
+			) error {
+				if !strings.HasSuffix(conn.Target(), entry) {
+					refused.Add(1)
+					return status.Error(codes.Unavailable, "the firewall refuses the connection")
+				}
+				return invoke(ctx, method, request, reply, conn, opts...)
+			})}
+		})
+		if got := nearReads(confined, 400); got < 300 || refused.Load() == 0 || refused.Load() > 10 {
+			t.Errorf("behind a firewall: %d near reads and %d refused RPCs, want all four fifths and 1 to 10", got, refused.Load())
 		}
 	})
 }

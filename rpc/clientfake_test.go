@@ -43,6 +43,7 @@ type fakeRing struct {
 	timeAhead  time.Duration                   // of the ring's time that Hello reports; 0: it reports none
 	clock      uint64
 	applied    map[string]int // writes that took effect, by key
+	nearReads  bool           // a process that does not own a key answers a get without naming the owner
 	forwards   int            // operations that a process handed to another
 }
 
@@ -330,6 +331,11 @@ func (p *fakeProcess) serve(call *chordv1.OpCall) (*chordv1.OpReply, error) {
 	case owner == p:
 	case op.direct:
 		return notOwner(owner.self), nil
+	case p.ring.nearReads && op.Kind == node.OpGet:
+		p.ring.forwards++
+		reply := p.ring.execute(op)
+		reply.GetGet().Served = nil
+		return reply, nil
 	default:
 		p.ring.forwards++
 	}

@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
@@ -401,4 +402,46 @@ func TestFramesOfTooMuch(t *testing.T) {
 			t.Errorf("got %v, want ResourceExhausted", err)
 		}
 	})
+}
+
+// A short program needs one connection, unless it moves a large value or goes on.
+func TestOneConnection(t *testing.T) {
+	for _, test := range []struct {
+		name   string
+		op     node.Op
+		stored int
+		times  int
+		framed bool
+	}{
+		{"small get", node.Op{Kind: node.OpGet}, 1000, 1, false},
+		{"small put", node.Op{Kind: node.OpPut, Value: []byte("v")}, 0, 1, false},
+		{"large get", node.Op{Kind: node.OpGet}, 1 << 20, 1, true},
+		{"large put", node.Op{Kind: node.OpPut, Value: make([]byte, 1<<20)}, 0, 1, true},
+		{"many gets", node.Op{Kind: node.OpGet}, 1000, 10, true},
+	} {
+		runBubble(t, test.name, func(t *testing.T) {
+			do := func(context.Context, node.Op) (node.Result, error) {
+				return node.Result{Found: true, Value: make([]byte, test.stored), Version: node.Version{Time: 1}}, nil
+			}
+			lis := &beginnings{Listener: listen(t, "127.0.0.1:0")}
+			c := newClient(t, serveOn(t, lis, &stub{do: do, serve: do}, rpc.ServerOptions{}).addr, nil)
+			c.Internal(contract.InModule{}).UseOneConnection()
+			test.op.Key = key(1)
+			began := time.Now()
+			for range test.times {
+				if r, err := c.Do(t.Context(), test.op); err != nil || len(r.Value) != test.stored {
+					t.Fatalf("got %d bytes (%v), want %d", len(r.Value), err, test.stored)
+				}
+			}
+			want := []string{"PRI "}
+			if test.framed {
+				want = append(want, "GET ")
+			}
+			lis.mu.Lock()
+			defer lis.mu.Unlock()
+			if took := time.Since(began); !slices.Equal(lis.all, want) || took > 0 {
+				t.Errorf("connections began with %q and it took %v, want %q and no backoff", lis.all, took, want)
+			}
+		})
+	}
 }

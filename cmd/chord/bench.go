@@ -23,8 +23,8 @@ scheduled start. If the ring stalls, the time that operations spend waiting to b
 counts as latency. Measuring this way avoids the error known as coordinated omission.
 
 Keys are named bench-00000000, bench-00000001, and so on. The "get" and "mixed" workloads write all
-keys before the run, unless you pass --preload=false. Ctrl-C stops the run and prints the results so
-far. The exit code is 1 if any operation failed.
+keys before the run, with a separate client, unless you pass --preload=false. Ctrl-C stops the run and
+prints the results so far. The exit code is 1 if any operation failed.
 
 With --costs instead of a workload, chord measures what a record and an operation cost the servers,
 and writes a file for capacity planning with "chordsim rehearse". It writes new keys with values of
@@ -165,6 +165,11 @@ func (a *app) bench(ctx context.Context, f benchFlags) error {
 		if err := a.preload(ctx, l); err != nil {
 			return fmt.Errorf("preload: %w", err)
 		}
+		// The writes have taught that client all owners, which a program that only reads has to look up.
+		if l.client, _, err = a.openWithLimits(ctx); err != nil {
+			return err
+		}
+		defer l.client.Close()
 	}
 	report := a.measure(ctx, l)
 	if err := a.reportBench(report, hdr); err != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/chordkv/chord/cmd/internal/connect"
 	"github.com/chordkv/chord/internal/base/platform"
 	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/internal/contract"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/access"
@@ -42,7 +43,7 @@ func newApp() *app {
 	a := &app{
 		Console: cli.NewConsole(), stdin: os.Stdin, stdinTTY: cli.IsTTY(os.Stdin),
 		readHidden:     func(ctx context.Context) (string, error) { return connect.ReadHidden(ctx, os.Stdin) },
-		dial:           func(cfg rpc.ClientConfig) (client, error) { return rpc.NewClient(cfg) },
+		dial:           dialRing,
 		diagnose:       prober{platform.Dial, diagnoseTimeout}.diagnose,
 		refreshTimeout: time.Second,
 		contexts:       access.UserContexts(),
@@ -143,4 +144,14 @@ func (a *app) enrich(ctx context.Context, f *cli.Failure) *cli.Failure {
 		f.Message = fmt.Sprintf("%scannot reach %s (after %s)", opPrefix(oe), strings.Join(reasons, ", "), roundDuration(oe.Elapsed))
 	}
 	return f
+}
+
+// dialRing returns a client for a command, which usually sends a single operation.
+func dialRing(cfg rpc.ClientConfig) (client, error) {
+	c, err := rpc.NewClient(cfg)
+	if err != nil {
+		return nil, err
+	}
+	c.Internal(contract.InModule{}).UseOneConnection()
+	return c, nil
 }

@@ -17,6 +17,9 @@ type Client interface {
 	// CountReplicas is like CountKeys, but asks the owners a query. The error is census.ErrUncounted if an owner
 	// cannot tell, for example because it runs an earlier release.
 	CountReplicas(ctx context.Context, arcs []ring.Arc, q census.ReplicaQuery) (census.ReplicaCount, error)
+	// UseOneConnection sends the first few small operations on the connection that the client's Hello has opened. They
+	// cost more CPU time there, but save the three round trips of a faster connection. Call it before any operation.
+	UseOneConnection()
 	// DialSnapshot returns a server's part in a snapshot. It does not wait for the connection.
 	DialSnapshot(addr string) (cut.Remote, error)
 	// RequireQuorum has the effect of forced.RequireQuorum on all further calls.

@@ -92,7 +92,7 @@ func (c *Client) send(ctx context.Context, s *server, op node.Op, direct, awaitE
 		Op: op, Direct: direct, AwaitElection: awaitElection,
 		LargeValueKey: largeValueOf(ctx, op.Key), Timeout: uint32(min(max(left, 1), math.MaxUint32)),
 	}
-	result, err := s.call(ctx, call, deadline, latest)
+	result, err := c.call(ctx, s, call, deadline, latest)
 	// A server that is still responding to other attempts is busy. To record a failure would fail the operations that
 	// wait for it, and would send all others on a detour.
 	if busy := errors.Is(err, context.DeadlineExceeded) && s.respondedWithin(c.cfg.AttemptTimeout/8); !busy {
@@ -102,14 +102,25 @@ func (c *Client) send(ctx context.Context, s *server, op node.Op, direct, awaitE
 }
 
 // call sends an operation over the network.
-func (s *server) call(ctx context.Context, call *wire.OpCall, deadline, latest time.Time) (node.Result, error) {
+func (c *Client) call(ctx context.Context, s *server, call *wire.OpCall, deadline, latest time.Time) (node.Result, error) {
+	if c.isShortCall(&call.Op) {
+		result, err := c.callShort(ctx, s, call, deadline, latest)
+		if !errors.Is(err, link.ErrMessageTooLarge) || call.Op.Kind != node.OpGet {
+			return result, err
+		}
+	}
+	return s.call(ctx, s.ops, call, deadline, latest)
+}
+
+// call sends an operation on a stream to the server.
+func (s *server) call(ctx context.Context, ops *link.KVBatcher, call *wire.OpCall, deadline, latest time.Time) (node.Result, error) {
 	op := &call.Op
 	if wire.LargeProgram(op) {
 		timed, cancel := context.WithDeadline(ctx, deadline)
 		defer cancel()
 		return s.conn.RunLarge(progress.Attempt(timed, ctx, latest), call)
 	}
-	reply, err := s.ops.CallUntil(ctx, deadline, latest, call, len(op.Key)+len(op.Value)+len(call.LargeValueKey)+wire.ItemOverhead)
+	reply, err := ops.CallUntil(ctx, deadline, latest, call, len(op.Key)+len(op.Value)+len(call.LargeValueKey)+wire.ItemOverhead)
 	if err != nil {
 		return node.Result{}, err
 	}

@@ -47,6 +47,9 @@ type Client struct {
 	watches  atomic.Int64               // number of open watches
 	searches atomic.Int32               // see maxSearches
 
+	nearReads  atomic.Int64 // see noteNearRead
+	shortCalls atomic.Int32 // see UseOneConnection
+
 	ctx        context.Context // ends with Close
 	cancel     context.CancelFunc
 	closeOnce  sync.Once

@@ -259,6 +259,8 @@ func (a *attempts) attempt(ctx context.Context, s *server, entry *ownedArc, now 
 	case result.Owner.Addr != "" && result.Owner.ID == result.Arc.Through && result.Arc.Contains(a.id):
 		a.c.servers.learn(result.Owner.Addr)
 		a.c.table.learn(result.Owner, result.Arc)
+	case a.op.Kind == node.OpGet && a.home == nil && s.here == nil && !result.Offline && !a.id.IsZero():
+		a.c.noteNearRead(a.id, len(result.Value))
 	}
 	return result, nil
 }

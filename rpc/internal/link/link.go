@@ -2,6 +2,7 @@ package link
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 	"time"
 
@@ -73,21 +74,36 @@ func (l *Link) MaxValueBytes() int { return int(l.maxValueBytes.Load()) }
 
 // Ops returns a batcher of client operations. If sizes is not nil, it receives the number of calls in each message.
 func (l *Link) Ops(sizes prometheus.Observer) *KVBatcher {
-	return batcherFor[wire.OpCall, wire.OpReply](l, chordv1.KVService_Batch_FullMethodName, sizes)
+	return batcherFor[wire.OpCall, wire.OpReply](l, sizes, func(ctx context.Context) (grpc.ClientStream, error) {
+		return l.stream(ctx, chordv1.KVService_Batch_FullMethodName)
+	})
+}
+
+// ErrMessageTooLarge is the error of the calls on a stream on which a message has exceeded a limit.
+var ErrMessageTooLarge = errors.New("the message is too large")
+
+// OpsOverGRPC is like Ops, but needs no further connection. A reply of more than longest bytes breaks the stream as soon
+// as it begins to arrive.
+func (l *Link) OpsOverGRPC(longest int) *KVBatcher {
+	return batcherFor[wire.OpCall, wire.OpReply](l, nil, func(ctx context.Context) (grpc.ClientStream, error) {
+		return chordv1.NewKVServiceClient(l).Batch(ctx, grpc.MaxCallRecvMsgSize(longest))
+	})
 }
 
 // Records returns a batcher of record reads and writes. sizes is as for Ops.
 func (l *Link) Records(sizes prometheus.Observer) *ReplicaBatcher {
-	return batcherFor[wire.ReplicaCall, wire.ReplicaReply](l, chordv1.ReplicaService_Batch_FullMethodName, sizes)
+	return batcherFor[wire.ReplicaCall, wire.ReplicaReply](l, sizes, func(ctx context.Context) (grpc.ClientStream, error) {
+		return l.stream(ctx, chordv1.ReplicaService_Batch_FullMethodName)
+	})
 }
 
 func batcherFor[C, R any, CP interface {
 	wire.Item[C]
 	batchCall
-}, RP wire.Item[R]](l *Link, method string, sizes prometheus.Observer) *batcher[CP, RP] {
+}, RP wire.Item[R]](l *Link, sizes prometheus.Observer, open func(context.Context) (grpc.ClientStream, error)) *batcher[CP, RP] {
 	var b *batcher[CP, RP]
 	b = newBatcher(l.addr, l.liveness, func(ctx context.Context) (batchStream[CP, RP], error) {
-		stream, err := l.stream(ctx, method)
+		stream, err := open(ctx)
 		if err != nil {
 			return nil, err
 		}
