@@ -10,7 +10,8 @@
 # --tls encrypts the traffic within each ring and to its clients. The Redis port uses TLS only on a non-loopback
 # address, so it then listens on all interfaces, and requires a token. The defaults are five rounds of 1.5 seconds.
 # --clients and --value-bytes change the number of clients and the size of values (default 100). --at-owner connects all
-# clients to the owner of a single-shard database.
+# clients to the owner of a single-shard database, as Sentinel does. --cluster replaces the baselines with a cluster of
+# three shards with two replicas each, for the workloads from set to counter.
 #
 # --rows uses other load generators. A row is WHAT:OP:CLIENTS, or WHAT:OP:CLIENTS:N for Redis pipelines of N commands.
 # WHAT is one of
@@ -41,13 +42,13 @@ unset CHORD_CONTEXT
 
 usage() {
   echo "usage: scripts/bench.sh [--workloads 'NAME ...' [--stores 'memory pebble'] [--servers N] | --rows 'ROW ...']"
-  echo "         [--scale 'ROW ...'] [--clients N] [--value-bytes N] [--at-owner]"
+  echo "         [--scale 'ROW ...'] [--clients N] [--value-bytes N] [--at-owner | --cluster]"
   echo "         [--build BUILD] [--against BUILD] [--chord-only] [--tls] [--keys N]"
   echo "         [--duration SECONDS] [--rounds N] [--settle SECONDS] [--port P]"
 }
 
 duration='' rounds='' against='' tls='' port=7400 rows='' workloads='' stores=''
-build='' servers='' peers=yes keys='' settle='' scale='' clients='' value_bytes='' at_owner=''
+build='' servers='' peers=yes keys='' settle='' scale='' clients='' value_bytes='' at_owner='' cluster=''
 all_rows='memory:put:64 memory:get:64 memory:put:1024 memory:get:1024 pebble:put:64 pebble:get:64
   redis:set:64 redis:get:64 redis:set:64:16 redis:get:64:16 redis1:set:64 redis1:get:64 redis1:set:64:16 redis1:get:64:16
   memcached:set:64 memcached:get:64 memcached1:set:64 memcached1:get:64'
@@ -65,6 +66,7 @@ while [ $# -gt 0 ]; do
     --clients) clients=$2; shift 2 ;;
     --value-bytes) value_bytes=$2; shift 2 ;;
     --at-owner) at_owner=yes; shift ;;
+    --cluster) cluster=yes; shift ;;
     --keys) keys=$2; shift 2 ;;
     --settle) settle=$2; shift 2 ;;
     --chord-only) peers=''; shift ;;
@@ -77,7 +79,7 @@ done
 refuse() { echo "$1" >&2; exit 2; }
 given_keys=$keys
 if [ -n "$scale" ]; then
-  [ -z "$rows$workloads$stores$servers$clients$value_bytes$at_owner$tls" ] ||
+  [ -z "$rows$workloads$stores$servers$clients$value_bytes$at_owner$cluster$tls" ] ||
     refuse "--scale cannot be combined with --rows, --workloads or their options"
   for row in $scale; do
     [[ $row =~ ^(servers|idle|data|data96|overwrite|restart|listing|load|pipelines|fanout|clients|footprint|single|transactions)$ ]] || refuse "no such row: $row"
@@ -88,9 +90,10 @@ elif [ -n "$workloads" ]; then
   : "${duration:=1.5}" "${rounds:=5}" "${stores:=memory pebble}" "${servers:=3}"
   [[ $stores =~ ^(memory|pebble|memory\ pebble|pebble\ memory)$ ]] || refuse "--stores must be memory, pebble or both"
   [[ $servers =~ ^[1-9]$ ]] || refuse "--servers must be between 1 and 9"
+  [[ -z $cluster || $workloads =~ ^((set|get|set16|get16|mixed|counter)( |$))+$ ]] || refuse "--cluster needs workloads from set to counter"
 else
-  [ -z "$stores$servers$clients$value_bytes$at_owner" ] ||
-    refuse "--stores, --servers, --clients, --value-bytes and --at-owner require --workloads"
+  [ -z "$stores$servers$clients$value_bytes$at_owner$cluster" ] ||
+    refuse "--stores, --servers, --clients, --value-bytes, --at-owner and --cluster require --workloads"
   : "${duration:=15}" "${rounds:=1}" "${rows:=$all_rows}"
 fi
 : "${keys:=100000}" "${settle:=65}"
@@ -324,25 +327,45 @@ at() { cut -d ' ' -f "$2" "$dir/data/$pair" | sort -g | awk -v q="$1" '{ v[NR] =
 # figure QUANTILE COLUMN is like at, but prints "-" for a figure that was not measured.
 figure() { at "$@" | awk '{ if ($1 > 0) printf "%.1f", $1; else printf "-" }'; }
 
-# primary PROGRAM REPLICAS starts a Valkey or Redis primary, and waits until its replicas are connected. On disk, all
-# servers sync every write.
-primary() {
-  reserve primary 1
-  local first=${ports[primary]} p args reply=''
-  for ((p = first; p <= first + $2; p++)); do
-    mkdir -p "$dir/data/$p"
-    args=(--bind 127.0.0.1 --port "$p" --save '' --dir "$dir/data/$p" --repl-diskless-sync-delay 0)
-    if [ "$what" = pebble ]; then args+=(--appendonly yes --appendfsync always); fi
-    if [ "$p" -gt "$first" ]; then args+=(--replicaof 127.0.0.1 "$first"); fi
-    serve "$p" "$1" "${args[@]}"
-  done
+# valkey PROGRAM PORT [FLAG...] starts a Valkey or Redis server. On disk, it syncs every write.
+valkey() {
+  mkdir -p "$dir/data/$2"
+  local args=(--bind 127.0.0.1 --port "$2" --save '' --dir "$dir/data/$2" --repl-diskless-sync-delay 0 "${@:3}")
+  if [ "$what" = pebble ]; then args+=(--appendonly yes --appendfsync always); fi
+  serve "$2" "$1" "${args[@]}"
+}
+
+# await_replicas PORT REPLICAS waits until so many replicas are connected to a primary.
+await_replicas() {
+  local reply=''
   for _ in $(seq 300); do
-    { printf 'WAIT %d 100\r\n' "$2" >&3 && read -r reply <&3; } 3<>"/dev/tcp/127.0.0.1/$first"
+    { printf 'WAIT %d 100\r\n' "$2" >&3 && read -r reply <&3; } 3<>"/dev/tcp/127.0.0.1/$1"
     if [ "$reply" = ":$2"$'\r' ]; then return; fi
     sleep 0.1
   done
-  echo "the replicas of $1 did not connect: $reply" >&2
+  echo "the replicas of port $1 did not connect: $reply" >&2
   exit 1
+}
+
+# primary PROGRAM REPLICAS starts a primary with replicas.
+primary() {
+  reserve primary 1
+  local first=${ports[primary]} p
+  valkey "$1" "$first"
+  for ((p = first + 1; p <= first + $2; p++)); do valkey "$1" "$p" --replicaof 127.0.0.1 "$first"; done
+  await_replicas "$first" "$2"
+}
+
+# shards PROGRAM starts a cluster of nine servers, of which the first three become the primaries.
+shards() {
+  reserve shards 9
+  local processes=9 addr
+  for addr in $(addresses shards 0 | tr , ' '); do valkey "$1" "${addr#*:}" --cluster-enabled yes --cluster-port $((${addr#*:} + 1)); done
+  # shellcheck disable=SC2046
+  load "${1%-server}-cli" --cluster create $(addresses shards 0 | tr , ' ') --cluster-replicas 2 --cluster-yes
+  processes=3
+  for addr in $(addresses shards 0 | tr , ' '); do await_replicas "${addr#*:}" 2; done
+  sleep 3 # a new primary refuses commands for two seconds
 }
 
 # redis_addresses SIDE SCHEME lists the addresses that the clients of a workload connect to.
@@ -380,6 +403,10 @@ compare_workloads() {
     if [ "$what" = memory ]; then after='WAIT 1 0'; else after='WAITAOF 1 1 0'; fi
     if [ "$what" = pebble ] && [[ $("$peer" --version) =~ \ v=([1-6]|7\.[01])\. ]]; then
       echo "pebble: $peer is older than 7.2 and lacks WAITAOF" >&2
+    elif [ -n "$cluster" ]; then
+      shards "$peer"
+      systems[$what]+="$name-cluster;cluster://$(processes=3 addresses shards 0);${pids[*]: -9};$after"$'\n'
+      continue
     else
       primary "$peer" 2
       systems[$what]+="$name;127.0.0.1:${ports[primary]};${pids[*]: -3};$after"$'\n'

@@ -26,7 +26,7 @@ type comparison struct {
 func main() {
 	var c comparison
 	flag.Func("system", "`NAME;ADDRESS,...[;PID,...[;COMMAND]]` of a system. The PIDs are those of its servers, and the "+
-		"command follows each write.\nRepeat the flag to compare the first system with others", c.addSystem)
+		"command follows each write. "+clusterScheme+" before the addresses marks the primaries of a Redis Cluster.\nRepeat the flag to compare the first system with others", c.addSystem)
 	flag.IntVar(&c.clients, "clients", 48, "connections per system, each with one operation in flight")
 	flag.IntVar(&c.rounds, "rounds", 5, "measurements of each workload on each system")
 	flag.DurationVar(&c.duration, "duration", 1500*time.Millisecond, "length of one measurement")

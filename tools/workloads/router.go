@@ -5,17 +5,32 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 )
 
 const slots = 1 << 14
 
-// A router sends each pipeline to the owner of its first key, as a Redis Cluster client does. It follows no
-// redirections, which therefore count as failures.
+// A router sends each command to the owner of its key, as a Redis Cluster client does. It follows no redirections,
+// which therefore count as failures.
 type router struct {
 	conns  *pool
 	owners [slots]string
+}
+
+// newRouters returns a router for each address of a system, because the addresses may belong to separate rings. The
+// caller must close the pool, even after an error.
+func newRouters(s *system) (routers []*router, conns *pool, err error) {
+	conns = &pool{login: s.login, idle: make(map[string][]*conn)}
+	for _, addr := range s.addrs {
+		r, err := newRouter(conns, addr)
+		if err != nil {
+			return nil, conns, err
+		}
+		routers = append(routers, r)
+	}
+	return routers, conns, nil
 }
 
 // newRouter asks a server for the owners of the slots.
@@ -51,14 +66,44 @@ func newRouter(conns *pool, addr string) (*router, error) {
 	return r, nil
 }
 
-func (r *router) do(commands []command) (outcome, error) {
-	addr := r.owners[slotOf(commands[0][1])]
-	c, err := r.conns.get(addr)
-	if err != nil {
-		return outcome{}, err
+// do sends the parts of a pipeline to their owners at once. A final WAIT or WAITAOF follows every part.
+func (r *router) do(commands []command) (o outcome, err error) {
+	type part struct {
+		addr     string
+		commands []command
+		conn     *conn
 	}
-	defer r.conns.put(addr, c) // even after an error, which ends the run
-	return c.do(commands)
+	var parts []part
+	for _, c := range commands {
+		if strings.HasPrefix(c[0], "WAIT") {
+			for i := range parts {
+				parts[i].commands = append(parts[i].commands, c)
+			}
+			continue
+		}
+		addr := r.owners[slotOf(c[1])]
+		i := slices.IndexFunc(parts, func(p part) bool { return p.addr == addr })
+		if i < 0 {
+			i, parts = len(parts), append(parts, part{addr: addr})
+		}
+		parts[i].commands = append(parts[i].commands, c)
+	}
+	for i := range parts {
+		p := &parts[i]
+		if p.conn, err = r.conns.get(p.addr); err != nil {
+			return o, err
+		}
+		defer r.conns.put(p.addr, p.conn) // even after an error, which ends the run
+		if err := p.conn.send(p.commands...); err != nil {
+			return o, err
+		}
+	}
+	for _, p := range parts {
+		if err := p.conn.discard(len(p.commands), &o); err != nil {
+			return o, err
+		}
+	}
+	return o, nil
 }
 
 // slotOf returns the slot of a key without a hash tag, from its CRC-16/XMODEM.

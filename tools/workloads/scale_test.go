@@ -32,6 +32,21 @@ func TestRouterFollowsSlots(t *testing.T) {
 	}
 }
 
+func TestRouterSplitsPipelines(t *testing.T) {
+	first, second := replying("+OK\r\n+OK\r\n:1\r\n"), replying("+OK\r\n-no replica\r\n")
+	r := &router{conns: &pool{idle: map[string][]*conn{"first": {first}, "second": {second}}}}
+	r.owners[slotOf("a")], r.owners[slotOf("b")], r.owners[slotOf("c")] = "first", "second", "first"
+	o, err := r.do([]command{{"DEL", "a"}, {"DEL", "b"}, {"DEL", "c"}, {"WAIT"}})
+	if err != nil || o.failure != "no replica" {
+		t.Errorf("got %+v, %v, want the failure of the second WAIT", o, err)
+	}
+	del := func(key string) string { return "*2\r\n" + bulkString("DEL") + bulkString(key) }
+	wait := "*1\r\n" + bulkString("WAIT")
+	if string(first.out) != del("a")+del("c")+wait || string(second.out) != del("b")+wait {
+		t.Errorf("the servers got %q and %q", first.out, second.out)
+	}
+}
+
 func TestOnlySegmentsBetweenServersCount(t *testing.T) {
 	const listing = `Recv-Q Send-Q Local Address:Port Peer Address:Port Process
 0 0 a:1 a:2 users:(("chordd",pid=7,fd=3)) cubic segs_out:9 data_segs_out:5 send 1bps

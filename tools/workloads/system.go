@@ -21,14 +21,21 @@ type system struct {
 	login login
 
 	metered bool // its samples include costs
+	// A Redis Cluster needs clients that route. Its addresses are those of its primaries. Each of them shares a machine
+	// with replicas of the others, so that it needs as many machines as a ring.
+	cluster bool
 }
+
+// clusterScheme starts the list of addresses of a Redis Cluster.
+const clusterScheme = "cluster://"
 
 // parseSystem parses NAME;ADDRESS,...[;PID,...[;COMMAND]].
 func parseSystem(text string) (*system, error) {
 	list := func(s string) []string { return strings.Fields(strings.ReplaceAll(s, ",", " ")) }
 	var parts [4]string
 	copy(parts[:], strings.SplitN(text, ";", len(parts)))
-	s := &system{name: parts[0], addrs: list(parts[1]), pids: list(parts[2]), after: strings.Fields(parts[3])}
+	addrs, cluster := strings.CutPrefix(parts[1], clusterScheme)
+	s := &system{name: parts[0], addrs: list(addrs), pids: list(parts[2]), after: strings.Fields(parts[3]), cluster: cluster}
 	if s.name == "" || len(s.addrs) == 0 {
 		return nil, errors.New("a system needs a name and at least one address")
 	}
@@ -71,10 +78,15 @@ func (s *system) write(d *dataset) error {
 	if d.parallel {
 		writers = 16
 	}
+	senderOf, done, err := s.senders(false)
+	defer done()
+	if err != nil {
+		return err
+	}
 	return s.connect(writers, nil, func(first int, c *conn) error {
 		for i, failures := first, 0; i < d.pipelines; {
 			_ = c.SetDeadline(time.Now().Add(replyTimeout)) // fails only on a closed connection
-			o, err := c.do(d.pipeline(i))
+			o, err := senderOf(first, c).do(d.pipeline(i))
 			if err != nil {
 				return err
 			}
@@ -105,17 +117,10 @@ func (s *system) measure(w workload, clients int, duration time.Duration, seed u
 	if w.trial != nil {
 		return w.trial(s, clients, duration)
 	}
-	var routers []*router // one for each address, because the addresses may belong to separate rings
-	if w.routed {
-		conns := &pool{login: s.login, idle: make(map[string][]*conn)}
-		defer conns.close()
-		for _, addr := range s.addrs {
-			r, err := newRouter(conns, addr)
-			if err != nil {
-				return sample{}, err
-			}
-			routers = append(routers, r)
-		}
+	senderOf, done, err := s.senders(w.routed)
+	defer done()
+	if err != nil {
+		return sample{}, err
 	}
 	if w.reset != nil {
 		if err := s.write(&dataset{pipelines: 1, pipeline: func(int) []command { return []command{w.reset} }}); err != nil {
@@ -126,18 +131,14 @@ func (s *system) measure(w workload, clients int, duration time.Duration, seed u
 	var m meter
 	busiest := make(chan usage, 1)
 	tallies := make([]tally, clients)
-	err := s.connect(clients, func() {
+	err = s.connect(clients, func() {
 		m = s.startMeter()
 		before := s.usages()
 		end = time.Now().Add(duration)
 		time.AfterFunc(duration, func() { busiest <- highest(before, s.usages()) })
 	}, func(i int, c *conn) (err error) {
 		_ = c.SetDeadline(end.Add(replyTimeout)) // fails only on a closed connection
-		var to sender = c
-		if w.routed {
-			to = routers[i%len(routers)]
-		}
-		tallies[i], err = s.drive(to, w, &client{Rand: rand.New(rand.NewPCG(seed, uint64(i)))}, time.Now, end)
+		tallies[i], err = s.drive(senderOf(i, c), w, &client{Rand: rand.New(rand.NewPCG(seed, uint64(i)))}, time.Now, end)
 		return err
 	})
 	if err != nil {
@@ -156,6 +157,15 @@ func (s *system) measure(w workload, clients int, duration time.Duration, seed u
 // A sender is a connection or a router.
 type sender interface {
 	do(commands []command) (outcome, error)
+}
+
+// senders returns the function that gives client i its sender. The caller must call done, even after an error.
+func (s *system) senders(routed bool) (senderOf func(i int, c *conn) sender, done func(), err error) {
+	if !routed && !s.cluster {
+		return func(_ int, c *conn) sender { return c }, func() {}, nil
+	}
+	routers, conns, err := newRouters(s)
+	return func(i int, _ *conn) sender { return routers[i%len(routers)] }, conns.close, err
 }
 
 // A tally records the operations of one client.

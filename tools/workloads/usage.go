@@ -14,12 +14,16 @@ type usage struct {
 	resident int // bytes
 }
 
-// usages returns the current usage of each server.
+// usages returns the current usage of each server, or of each machine of a cluster.
 func (s *system) usages() []usage {
 	all := make([]usage, len(s.pids))
+	if s.cluster {
+		all = make([]usage, len(s.addrs))
+	}
 	for i, pid := range s.pids {
 		stat, _ := os.ReadFile("/proc/" + pid + "/stat")
-		all[i] = parseUsage(stat)
+		used, sum := parseUsage(stat), &all[i%len(all)]
+		sum.cpu, sum.resident = sum.cpu+used.cpu, sum.resident+used.resident
 	}
 	return all
 }
