@@ -15,7 +15,7 @@ import (
 	"github.com/chordkv/chord/internal/clienterr"
 	"github.com/chordkv/chord/internal/contract/forced"
 	"github.com/chordkv/chord/internal/dataformat"
-	"github.com/chordkv/chord/internal/host"
+	"github.com/chordkv/chord/internal/host/address"
 	"github.com/chordkv/chord/internal/lock"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
@@ -65,7 +65,7 @@ func DialAs(credential string, addrs ...string) (*Client, error) {
 func newClient(cfg rpc.ClientConfig) (*Client, error) {
 	cfg.Servers = slices.Clone(cfg.Servers)
 	for i, addr := range cfg.Servers {
-		cfg.Servers[i] = host.WithPort(addr)
+		cfg.Servers[i] = address.WithPort(addr)
 	}
 	c, err := rpc.NewClient(cfg)
 	if err != nil {

@@ -19,6 +19,8 @@ import (
 	"github.com/chordkv/chord/internal/base/platform"
 	"github.com/chordkv/chord/internal/clienterr"
 	"github.com/chordkv/chord/internal/host"
+	"github.com/chordkv/chord/internal/host/address"
+	"github.com/chordkv/chord/internal/host/datadir"
 	"github.com/chordkv/chord/rpc/access"
 )
 
@@ -57,8 +59,8 @@ func (c Config) settings(ctx context.Context) (host.Config, host.Options, error)
 		o.Listener, err = listenByDefault(ctx, h.Join)
 		switch {
 		case err == nil:
-		case c.WorkOffline && host.FormerAddr(c.Data) != "": // no route leads to Join, so the server finds its address later
-			h.Listen, h.ChosenListen, o.NeverGuest, err = host.FormerAddr(c.Data), true, true, nil
+		case c.WorkOffline && datadir.FormerAddr(c.Data) != "": // no route leads to Join, so the server finds its address later
+			h.Listen, h.ChosenListen, o.NeverGuest, err = datadir.FormerAddr(c.Data), true, true, nil
 		default:
 			h.Listen = "127.0.0.1:0" // so that only err complains of it
 		}
@@ -67,9 +69,9 @@ func (c Config) settings(ctx context.Context) (host.Config, host.Options, error)
 		h.Listen = o.Listener.Addr().String()
 	}
 	h.Tidy()
-	own, _, _ := host.SplitAddr(h.Listen)
-	o.Exposed = h.Insecure && !c.Insecure && !host.IsLoopback(own)
-	if next := host.ShiftPort(h.Listen, 1); next == h.Admin || strings.HasSuffix(next, ":65536") {
+	own, _, _ := address.Split(h.Listen)
+	o.Exposed = h.Insecure && !c.Insecure && !address.IsLoopback(own)
+	if next := address.ShiftPort(h.Listen, 1); next == h.Admin || strings.HasSuffix(next, ":65536") {
 		h.Gossip = net.JoinHostPort(own, "0") // the usual port is not to be had
 	}
 	if err = errors.Join(err, h.Validate()); err != nil {
@@ -95,7 +97,7 @@ func (c Config) encrypted() bool {
 
 // listenByDefault opens the listener for an empty Config.Listen.
 func listenByDefault(ctx context.Context, join []string) (net.Listener, error) {
-	own, err := host.OwnHost(ctx, join)
+	own, err := address.OwnHost(ctx, join)
 	if err != nil {
 		return nil, err
 	}

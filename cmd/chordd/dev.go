@@ -19,6 +19,7 @@ import (
 	"github.com/chordkv/chord/internal/base/platform"
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/host"
+	"github.com/chordkv/chord/internal/host/address"
 	"github.com/chordkv/chord/rpc/access"
 )
 
@@ -63,7 +64,7 @@ func (c Config) validateDev() error {
 	if c.DevNodes < 1 {
 		bad("dev-servers must be at least 1, but is %d", c.DevNodes)
 	}
-	if name, _, err := host.SplitAddr(c.Listen); err == nil && !host.IsLoopback(name) && !c.Insecure {
+	if name, _, err := address.Split(c.Listen); err == nil && !address.IsLoopback(name) && !c.Insecure {
 		bad("listen: %s is reachable from other machines, but --dev does not encrypt traffic; listen on 127.0.0.1, or add --insecure "+
 			"if the network is trusted", c.Listen)
 	}
@@ -81,7 +82,7 @@ func (c Config) validateDev() error {
 		{c.RespSentinel, devDoorStep},
 		{c.Memcached, devDoorStep},
 	} {
-		if _, port, err := host.SplitAddr(a.addr); err == nil && port+(c.DevNodes-1)*a.step > 65535 { // no address: there is none
+		if _, port, err := address.Split(a.addr); err == nil && port+(c.DevNodes-1)*a.step > 65535 { // no address: there is none
 			bad("dev-servers: %d servers would need ports above 65535, because the first listens on %s and the ports are %d apart", c.DevNodes, a.addr, a.step)
 		}
 	}
@@ -91,13 +92,13 @@ func (c Config) validateDev() error {
 // forDev returns the configuration of server i of --dev, counting from 0.
 func (c Config) forDev(i int) host.Config {
 	own := c.Config
-	own.Listen = host.ShiftPort(c.Listen, i*devPortStep)
-	own.Gossip = host.ShiftPort(c.Gossip, i*devPortStep)
+	own.Listen = address.ShiftPort(c.Listen, i*devPortStep)
+	own.Gossip = address.ShiftPort(c.Gossip, i*devPortStep)
 	if c.HasAdmin() {
-		own.Admin = host.ShiftPort(c.Admin, i*devPortStep)
+		own.Admin = address.ShiftPort(c.Admin, i*devPortStep)
 	}
 	for _, door := range []*string{&own.Resp, &own.RespCluster, &own.RespSingle, &own.RespReplica, &own.RespSentinel, &own.Memcached} {
-		*door = host.ShiftPort(*door, i*devDoorStep)
+		*door = address.ShiftPort(*door, i*devDoorStep)
 	}
 	return own
 }
@@ -105,7 +106,7 @@ func (c Config) forDev(i int) host.Config {
 // devDoor returns the first --dev server's address for a protocol with the given standard port. If --listen has port 0,
 // so does the result.
 func (c Config) devDoor(usual int) string {
-	name, port, err := host.SplitAddr(c.Listen)
+	name, port, err := address.Split(c.Listen)
 	switch {
 	case err != nil:
 		return "" // that is reported

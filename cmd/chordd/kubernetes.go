@@ -12,6 +12,7 @@ import (
 
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/host"
+	"github.com/chordkv/chord/internal/host/address"
 	"github.com/chordkv/chord/internal/host/kube"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc"
@@ -81,7 +82,7 @@ Any other pod will return, so the command waits until no other server is missing
 The environment variables POD and POD_UID must contain the pod's name and UID.`,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if _, _, err := host.SplitAddr(server); err != nil {
+			if _, _, err := address.Split(server); err != nil {
 				return cli.Usagef("--server: %v", err)
 			}
 			if timeout <= 0 {

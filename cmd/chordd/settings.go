@@ -13,6 +13,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/chordkv/chord/internal/host"
+	"github.com/chordkv/chord/internal/host/address"
+	"github.com/chordkv/chord/internal/host/datadir"
 	"github.com/chordkv/chord/internal/input/plaintext"
 	"github.com/chordkv/chord/internal/input/typed"
 	"github.com/chordkv/chord/node"
@@ -208,10 +210,10 @@ func setFlag(flags *pflag.FlagSet, name string, values []string) error {
 func (s *settings) adjustForPeerToPeer() {
 	var adopted *node.PeerSettings
 	if !s.cfg.Dev.on() && s.cfg.Store != host.StoreMemory {
-		if host.AdoptedPeerToPeer(s.cfg.Data) {
+		if datadir.AdoptedPeerToPeer(s.cfg.Data) {
 			replaceDefault(s, flagPeerToPeer, originRing, &s.cfg.PeerToPeer, true)
 		}
-		adopted, _ = host.AdoptedSettings(s.cfg.Data) // the server refuses to start with a file that it cannot read
+		adopted, _ = datadir.AdoptedSettings(s.cfg.Data) // the server refuses to start with a file that it cannot read
 	}
 	if s.cfg.PeerToPeer {
 		s.replacePeerDefaults(adopted)
@@ -264,7 +266,7 @@ func (s *settings) adjustForDev() {
 	adjust(flagLogLevel, &s.cfg.LogLevel, "warn")
 	adjust(flagLogFormat, &s.cfg.LogFormat, "console")
 	if _, given := s.origins[flagListen]; given {
-		adjust(flagAdmin, &s.cfg.Admin, host.ShiftPort(s.cfg.Listen, devAdminOffset))
+		adjust(flagAdmin, &s.cfg.Admin, address.ShiftPort(s.cfg.Listen, devAdminOffset))
 	}
 	replaceDefault(s, flagGrace, originDev, &s.cfg.Grace, 0) // a killed server never returns
 	if s.cfg.Dev == devClassroom {
@@ -297,7 +299,7 @@ func (s *settings) listenAsBefore() {
 	if last, err := access.ReadFile(s.cfg.Data); err == nil && last.Listen != "" { // whoever starts it reports what is wrong with the file
 		s.cfg.Listen, s.origins[flagListen] = last.Listen, "saved at the last start"
 	} else if s.cfg.Token != "" {
-		if own, err := host.OwnHost(context.Background(), s.cfg.Join); err == nil { // it sends nothing
+		if own, err := address.OwnHost(context.Background(), s.cfg.Join); err == nil { // it sends nothing
 			s.cfg.Listen, s.origins[flagListen] = net.JoinHostPort(own, "7400"), "local address on the route to --join"
 		}
 	}

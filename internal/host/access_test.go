@@ -218,7 +218,7 @@ func testRefusedAccess(t *testing.T) {
 func TestReadableSecret(t *testing.T) {
 	for mode, warns := range map[os.FileMode]bool{0o600: false, 0o440: false, 0o644: true} {
 		var log bytes.Buffer
-		p := &encryption{env: &env{log: zerolog.New(&log)}, data: new(data)}
+		p := &secretSource{log: zerolog.New(&log)}
 		p.cfg.SecretFile = filepath.Join(t.TempDir(), "secret")
 		if err := errors.Join(os.WriteFile(p.cfg.SecretFile, []byte(access.Secret{1}.Hex()), 0o600), os.Chmod(p.cfg.SecretFile, mode)); err != nil {
 			t.Fatal(err)
@@ -281,7 +281,7 @@ func testOneByOne(t *testing.T) {
 // TestRefusedByTheRing: a process that is not taken for what it says that it is does not try on.
 func TestRefusedByTheRing(t *testing.T) {
 	said := &access.Refusal{Text: "certificate of process 7d, but it says that it is 41", Err: access.ErrDenied}
-	err := (&encryption{env: &env{local: new(rpc.Local)}}).explainHello(t.Context(), "10.0.0.1:7400", said)
+	err := (&encryption{local: new(rpc.Local)}).explainHello(t.Context(), "10.0.0.1:7400", said)
 	if !errors.Is(err, node.ErrEncryption) || err.Error() != "refused: "+said.Text {
 		t.Errorf("got %v", err)
 	}

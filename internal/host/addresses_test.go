@@ -224,7 +224,7 @@ func TestAnotherRingAtAPeersAddress(t *testing.T) {
 		r.kill[2]()
 		startKillable(t, other)
 		eventually(t, func() error {
-			_, err := r.servers[0].member.peers.Neighbors(t.Context(), r.servers[2].core.Nodes()[0])
+			_, err := r.servers[0].peers.Neighbors(t.Context(), r.servers[2].core.Nodes()[0])
 			if !errors.Is(err, node.ErrWrongCluster) || !kv.Dead(err) {
 				return fmt.Errorf("got %v, want the other ring's refusal to count as a failure of the server", err)
 			}

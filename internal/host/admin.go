@@ -6,126 +6,104 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc"
 
+	"github.com/chordkv/chord/internal/contract"
+	"github.com/chordkv/chord/internal/host/archive"
 	"github.com/chordkv/chord/internal/host/telemetry"
 	"github.com/chordkv/chord/internal/observe/dash"
-	"github.com/chordkv/chord/internal/observe/selfcheck"
 	"github.com/chordkv/chord/rpc"
 )
 
-// admin is what operators see of a process, and what they can have it do.
+// admin serves operators and browsers at their own address.
 type admin struct {
-	*env
-	data        *data
-	member      *member
-	gossiper    *gossiper
-	localClient *localClient
-	forced      *forcedElections
-	selfCheck   *selfcheck.Check
-	server      *rpc.Server
-
-	listener  net.Listener // nil: operators have no address of their own
-	grpc      *grpc.Server
+	grpc      *grpc.Server // nil in an encrypted ring, where operators need a token and use the ring's port
 	http      *http.Server
-	witness   *dash.Witness
-	dashboard *dash.Dashboard // nil without the listener
-
-	unregister func() // takes the metrics from Options.Registerer; nil: it has none
+	dashboard *dash.Dashboard
 }
 
-// listen binds the address for operators, if there is to be one.
-func (a *admin) listen() (err error) {
-	if a.cfg.HasAdmin() {
-		a.listener, err = listen("admin", a.cfg.Admin)
+func (p *process) newAdmin(registry *prometheus.Registry) *admin {
+	a := &admin{dashboard: p.newDashboard()}
+	if p.encryption.guard == nil {
+		a.grpc = grpc.NewServer()
+		p.server.RegisterAdmin(a.grpc, p.adminOptions())
 	}
-	return err
+	pages := telemetry.Pages(registry, p.readiness, p.upgrade.Complete, p.local.Addr, p.options.Profiles) // which registers metrics too
+	pages.Handle("/", a.dashboard)
+	a.http = newAdminServer(a.grpc, pages, p.cfg.AdminNames)
+	return a
 }
 
-// addr returns the address for operators; empty if there is none.
-func (a *admin) addr() string {
-	if a.listener == nil {
-		return ""
+// newAdminServer returns the HTTP server for operators: pages, and the services of grpcServer, which may be nil, over
+// HTTP/2 without encryption on the same port. names are those that browsers may use besides addresses.
+func newAdminServer(grpcServer *grpc.Server, pages http.Handler, names []string) *http.Server {
+	var protocols http.Protocols
+	protocols.SetHTTP1(true)
+	protocols.SetUnencryptedHTTP2(true)
+	return &http.Server{
+		Handler: dash.Guard(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if grpcServer != nil && dash.IsGRPC(r) {
+				grpcServer.ServeHTTP(w, r)
+				return
+			}
+			pages.ServeHTTP(w, r)
+		}), names),
+		Protocols: &protocols,
+		// A CPU profile is written for as long as the caller asks, and a leave takes what it takes: so no WriteTimeout.
+		ReadHeaderTimeout: 10 * time.Second,
+		IdleTimeout:       2 * time.Minute,
 	}
-	return a.listener.Addr().String()
 }
 
-// requests is what operators may ask of the process; leave is how it leaves its ring and ends.
-func (a *admin) requests(leave func(context.Context) error) rpc.AdminOptions {
-	options := rpc.AdminOptions{Started: a.started, Store: a.cfg.Store, Leave: leave, LetIn: a.member.letIn, Outside: a.member.whyOutside}
-	options.Checked, options.Recovering, options.HistoryName = a.selfCheck.Status, a.selfCheck.Recovering, a.selfCheck.HistoryName
-	options.Unsettled = func(ctx context.Context) string { return a.readiness(ctx, true).Problem() }
-	if a.data.onDisk() != nil {
-		options.Backup = a.backup
+// adminOptions returns what operators may ask of the server, on either port.
+func (p *process) adminOptions() rpc.AdminOptions {
+	options := rpc.AdminOptions{
+		Started: p.started, Store: p.cfg.Store, Leave: p.leaveForOperator, LetIn: p.standing.letIn, Outside: p.member.whyOutside,
+		Checked: p.selfCheck.Status, Recovering: p.selfCheck.Recovering, HistoryName: p.selfCheck.HistoryName,
+		Unsettled: func(ctx context.Context) string { return p.readiness(ctx, true).Problem() },
+		Recover:   p.recovery.recoverKeys, Stranded: p.core.Internal(contract.InModule{}).Stranded, Offline: p.replica.DescribeOffline,
+		SetAside: archive.Service{Archive: p.data.Aside, Keeper: p.replica.Keeper(), Placement: p.core.Placement},
 	}
-	if a.dashboard != nil {
-		options.Dashboard = a.linkTo
+	if p.data.OnDisk() {
+		options.Backup = p.backup
 	}
-	if a.gossiper.listener != nil {
-		options.Zone, options.Zones, options.Away = a.cfg.Zone, a.gossiper.zones, a.witness.Away
+	if p.adminListener != nil {
+		options.Dashboard = p.linkTo
+	}
+	if p.gossipListener != nil {
+		options.Zone, options.Away = p.cfg.Zone, p.witness.Away
+		options.Zones = func() map[string]int { return p.gossiper.zones() }
 	}
 	return options
 }
 
-// open serves operators at their own address.
-func (a *admin) open(registry *prometheus.Registry, requests rpc.AdminOptions) {
-	if a.member.encryption.guard == nil { // else operators need a token, and come by the port of everybody
-		a.grpc = grpc.NewServer()
-		a.server.RegisterAdmin(a.grpc, requests)
+func (a *admin) serve(l net.Listener) error {
+	if err := a.http.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+		return fmt.Errorf("admin: %w", err)
 	}
-	pages := telemetry.Pages(registry, a.readiness, a.upgrade.Complete, a.local.Addr, a.options.Profiles)
-	pages.Handle("/", a.dashboard)
-	a.http = newAdminServer(a.grpc, pages, a.cfg.AdminNames)
-	a.serve(func() error {
-		if err := a.http.Serve(a.listener); !errors.Is(err, http.ErrServerClosed) {
-			return fmt.Errorf("admin: %w", err)
-		}
-		return nil
-	})
-}
-
-// publish gives the metrics to Options.Registerer. The registry must be complete: one that changes afterwards cannot be
-// taken back when the process ends.
-func (a *admin) publish(registry *prometheus.Registry) error {
-	if a.options.Registerer == nil {
-		return nil
-	}
-	labeled := prometheus.WrapRegistererWith(prometheus.Labels{"process": a.local.Addr}, a.options.Registerer)
-	if err := labeled.Register(registry); err != nil {
-		return fmt.Errorf("metrics: %w", err)
-	}
-	a.unregister = func() { labeled.Unregister(registry) }
 	return nil
 }
 
-// unpublish takes the metrics back.
-func (a *admin) unpublish() {
-	if a.unregister != nil {
-		a.unregister()
-	}
-}
-
-// stop lets operators and browsers finish, as long as ctx allows.
+// stop lets operators and browsers finish, as long as ctx allows. The receiver may be nil.
 func (a *admin) stop(ctx context.Context) {
-	if a.dashboard != nil {
-		a.dashboard.Close() // or those who look at it would be waited for
+	if a == nil {
+		return
 	}
-	if a.http != nil {
-		_ = a.http.Shutdown(ctx) // whom it would wait for longer is cut off by close
-	}
+	a.dashboard.Close()      // or Shutdown would wait for its viewers
+	_ = a.http.Shutdown(ctx) // close disconnects the remaining clients
 }
 
-// close cuts off whoever is still there.
+// close disconnects all clients. The receiver may be nil.
 func (a *admin) close() {
-	if a.dashboard != nil {
-		a.dashboard.Close()
+	if a == nil {
+		return
 	}
-	if a.http != nil {
-		if a.grpc != nil {
-			a.grpc.Stop()
-		}
-		_ = a.http.Close() // its errors are those of connections that are cut on purpose
+	a.dashboard.Close()
+	if a.grpc != nil {
+		a.grpc.Stop()
 	}
+	_ = a.http.Close() // its errors are those of connections that are cut on purpose
 }

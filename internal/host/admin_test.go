@@ -37,7 +37,7 @@ func TestStopEndsLeave(t *testing.T) {
 		t.Error("a second leave does not wait for the first")
 	}
 	stopped := make(chan error, 1)
-	go func() { stopped <- p.stop(t.Context()) }()
+	go func() { stopped <- p.stop(t.Context(), nil) }()
 	select {
 	case err := <-stopped:
 		if err != nil {

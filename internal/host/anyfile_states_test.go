@@ -2,6 +2,7 @@ package host
 
 import (
 	"bytes"
+	"crypto/rand"
 	"fmt"
 	"maps"
 	"path/filepath"
@@ -15,9 +16,25 @@ import (
 	"github.com/chordkv/chord/internal/setaside"
 	"github.com/chordkv/chord/internal/testutil/memnet"
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/node/store"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/access"
+)
+
+// The names of files in a data directory, which belong to its released format.
+const (
+	addressesName  = "addresses.json"
+	duplicateName  = "duplicate"
+	formerAddrName = "last-address"
+	incompleteName = "incomplete"
+	leftName       = "left"
+	lockName       = "lock"
+	lossesName     = "losses.json"
+	restoreName    = "restore-state"
+	restoredName   = "restored"
+	startEmptyName = "start-empty"
+	upgradeName    = "upgrade.json"
 )
 
 // dirState is a directory with loneKeys keys, and what else a server must find in it.
@@ -52,13 +69,13 @@ func loneStates(t *testing.T) (states []dirState) {
 		_, stop := writeHalf(t, dir, 0) // ends up in tables
 		stop()
 		p, stop := writeHalf(t, dir, 1)
-		p.losses.Add(&chordv1.ForcedElection{AtMs: 1, Share: 0.25, Missed: []string{"127.0.0.1:1"}})
+		p.losses.Ledger.Add(&chordv1.ForcedElection{AtMs: 1, Share: 0.25, Missed: []string{"127.0.0.1:1"}})
 		want := dirState{
-			setAside: loneKeys, restore: restoring.State{}.Next(restoring.Open, 0xabc), losses: p.openLosses(),
+			setAside: loneKeys, restore: restoring.State{}.Next(restoring.Open, 0xabc), losses: p.losses.Open(),
 			founders: []node.Candidate{{Process: p.local.Identity, Addr: p.local.Addr}},
 		}
-		mustSucceed(t, p.losses.Flush(), p.fence.Adopt(want.restore), p.admin.backup(t.Context(), backup))
-		mustSucceed(t, p.data.keep("founders.json", foundersFile(t, want.founders)))
+		mustSucceed(t, p.losses.Ledger.Flush(), p.fence.Adopt(want.restore), p.backup(t.Context(), backup))
+		mustSucceed(t, p.data.Keep("founders.json", foundersFile(t, want.founders)))
 		time.Sleep(time.Millisecond) // no file changes while the other goroutines wait
 		killed := want.with("killed", readDirFiles(t, dir))
 		stop()
@@ -70,7 +87,7 @@ func loneStates(t *testing.T) (states []dirState) {
 		}
 
 		loading := want.restore.Next(restoring.Loading, 0xdef)
-		mustSucceed(t, p.fence.Adopt(loading), p.member.noteLeft())
+		mustSucceed(t, p.fence.Adopt(loading), p.data.MarkLeft())
 		fenced := stopped.with("fenced", readDirFiles(t, dir))
 		fenced.restore = loading
 		peer := stopped.with("peer", peerFiles(t))
@@ -93,7 +110,7 @@ func writeHalf(t *testing.T, dir string, first int) (p *process, stop func()) {
 		_, err := p.core.Do(t.Context(), node.Op{Kind: node.OpPut, Key: key, Value: key})
 		mustSucceed(t, err)
 	}
-	_, err = p.data.aside.Add(t.Context(), p.data.records, ring.FullArc())
+	_, err = p.data.Aside.Add(t.Context(), p.data.Records, ring.FullArc())
 	mustSucceed(t, err)
 	return p, stop
 }
@@ -101,7 +118,9 @@ func writeHalf(t *testing.T, dir string, first int) (p *process, stop func()) {
 // foundersFile returns the file that the bootstrap of a new ring leaves behind.
 func foundersFile(t *testing.T, founders []node.Candidate) []byte {
 	path := t.TempDir()
-	mustSucceed(t, emptyData(t, path).dir.SetFounders(founders))
+	dir, err := store.OpenDir(path, store.DirOptions{Random: rand.Reader, Now: time.Now})
+	mustSucceed(t, err)
+	mustSucceed(t, dir.SetFounders(founders), dir.Close())
 	return readDirFiles(t, path)["founders.json"]
 }
 

@@ -24,6 +24,7 @@ import (
 
 	"github.com/chordkv/chord/internal/base/platform"
 	"github.com/chordkv/chord/internal/contract/restoring"
+	"github.com/chordkv/chord/internal/host/datadir"
 	"github.com/chordkv/chord/internal/testutil/memnet"
 	"github.com/chordkv/chord/internal/testutil/spoil"
 	"github.com/chordkv/chord/internal/testutil/testtier"
@@ -138,7 +139,7 @@ func (c dirCase) damagedDir(t *testing.T) string {
 func restoreBackup(t *testing.T, from, to string) error {
 	_, err := store.Inspect(t.Context(), from, new(atomic.Int64))
 	if errors.Is(err, node.ErrCorrupt) {
-		return withRemedy(err, filepath.Join(from, "records"))
+		return datadir.WithRemedy(err, filepath.Join(from, "records"))
 	}
 	if err != nil {
 		return err
@@ -185,21 +186,21 @@ func (c dirCase) run(t *testing.T) (outcome string) {
 		want = dirState{}
 	}
 	c.checkRecalled(t, p, want, refused)
-	if p.member.stayingOut() {
-		mustSucceed(t, p.member.letIn())
+	if p.standing.StayingOut() {
+		mustSucceed(t, p.standing.letIn())
 		time.Sleep(3 * time.Second)
 	}
 	mustSucceed(t, p.fence.Adopt(want.restore.Next(restoring.Open, 0)))
 	missing, err := missingKeys(t, p)
-	if err != nil && !refused && len(p.data.records.Lost()) > 0 {
+	if err != nil && !refused && len(p.data.Records.Lost()) > 0 {
 		return "damaged range"
 	}
 	aside, failed := countSetAside(p)
 	mustSucceed(t, err, failed)
 	missing += max(want.setAside-aside, 0)
 	holdsRecords := strings.HasSuffix(c.name, ".log") || strings.HasSuffix(c.name, ".sst")
-	if missing > 0 && (!holdsRecords || !refused || len(p.openLosses()) == len(want.losses)) {
-		t.Errorf("refused: %v; %d records are missing, and the reported losses are %v", refused, missing, p.openLosses())
+	if missing > 0 && (!holdsRecords || !refused || len(p.losses.Open()) == len(want.losses)) {
+		t.Errorf("refused: %v; %d records are missing, and the reported losses are %v", refused, missing, p.losses.Open())
 	}
 	if refused {
 		return "refused"
@@ -213,28 +214,28 @@ func (c dirCase) checkRecalled(t *testing.T, p *process, want dirState, refused 
 		t.Errorf("the state of the restore is %v, want %v", got, want.restore)
 	}
 	for _, loss := range want.losses {
-		if !slices.ContainsFunc(p.openLosses(), func(e *chordv1.ForcedElection) bool { return proto.Equal(e, loss) }) {
-			t.Errorf("the past losses are %v, want %v", p.openLosses(), loss)
+		if !slices.ContainsFunc(p.losses.Open(), func(e *chordv1.ForcedElection) bool { return proto.Equal(e, loss) }) {
+			t.Errorf("the past losses are %v, want %v", p.losses.Open(), loss)
 		}
 	}
 	if refused || c.damage.Kind == spoil.Delete { // an operator may delete the following files
 		return
 	}
-	founders, _, err := p.data.dir.Founders()
+	founders, _, err := p.data.Founders()
 	mustSucceed(t, err)
 	switch {
 	case c.name == "founders.json" && !reflect.DeepEqual(founders, want.founders):
 		t.Errorf("the founders are %+v, want %+v", founders, want.founders)
 	case c.name == access.FileName, c.name == duplicateName:
 		t.Error("the server has started")
-	case c.name == leftName && !p.member.stayingOut():
+	case c.name == leftName && !p.standing.StayingOut():
 		t.Error("the server has rejoined")
 	}
 }
 
 func countSetAside(p *process) (n int, err error) {
 	for after := (node.Record{}); ; {
-		page, err := p.data.aside.Page(after)
+		page, err := p.data.Aside.Page(after)
 		if len(page) == 0 {
 			return n, err
 		}
@@ -333,7 +334,7 @@ func TestMissingStore(t *testing.T) {
 			}
 			p, err := startProcess(t.Context(), cfg, Options{TuneStore: smallStore}, false)
 			mustSucceed(t, err)
-			if got, want := len(p.openLosses()), c.losses; got != want {
+			if got, want := len(p.losses.Open()), c.losses; got != want {
 				t.Errorf("after another restart, got %d losses, want %d", got, want)
 			}
 			ended, cancel := context.WithCancel(t.Context())

@@ -4,10 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
-	"runtime/debug"
 	"sync"
-
-	"github.com/KimMachineGun/automemlimit/memlimit"
 
 	"github.com/chordkv/chord/internal/base/platform"
 	"github.com/chordkv/chord/node/store"
@@ -75,31 +72,6 @@ func shared(processes int) budget {
 	processes = max(processes, 1)
 	return newBudget(Memory()/int64(processes), platform.MaxOpenFiles()/processes)
 }
-
-// Memory returns the bytes of memory available to this program: the smallest of physical memory, the cgroup limits,
-// GOMEMLIMIT and the limit of a 32-bit program. It returns 0 if none of them is known.
-func Memory() int64 {
-	if set := userLimit(); set != math.MaxInt64 {
-		return min(set, cmp.Or(machineMemory(), math.MaxInt64))
-	}
-	return machineMemory()
-}
-
-// userLimit is GOMEMLIMIT, or what the program has set before its first process.
-var userLimit = sync.OnceValue(func() int64 { return debug.SetMemoryLimit(-1) })
-
-var machineMemory = sync.OnceValue(func() int64 {
-	least := uint64(platform.MaxMemory())
-	for _, limit := range []memlimit.Provider{memlimit.FromSystem, memlimit.FromCgroup, cgroupMemoryHigh} {
-		if bytes, err := limit(); err == nil {
-			least = min(least, bytes)
-		}
-	}
-	if least == math.MaxInt64 {
-		return 0
-	}
-	return int64(least)
-})
 
 // fewFiles is how many open files are less than usual.
 const fewFiles = 1024

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/base/network"
+	"github.com/chordkv/chord/internal/host/address"
 	"github.com/chordkv/chord/internal/testutil/memnet"
 	"github.com/chordkv/chord/node"
 )
@@ -20,7 +21,7 @@ import (
 func TestMemcachedEditsOfBusyKey(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		w := startWard(t, 3, func(cfg *Config) {
-			cfg.Memcached, cfg.MemcachedTimeout = ShiftPort(cfg.Listen, 4), DefaultConfig().MemcachedTimeout
+			cfg.Memcached, cfg.MemcachedTimeout = address.ShiftPort(cfg.Listen, 4), DefaultConfig().MemcachedTimeout
 		})
 		// A new owner with new replicas can refuse increments for a moment, because a retry could have overtaken them.
 		time.Sleep(2 * node.DefaultConfig().MaxClockAhead)

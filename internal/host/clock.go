@@ -7,19 +7,44 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/rs/zerolog"
+
+	"github.com/chordkv/chord/internal/host/telemetry"
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/rpc"
 )
+
+// timekeeper is a node.Timekeeper with its requests for a comparison.
+type timekeeper struct {
+	*node.Timekeeper
+	most  time.Duration // how far two clocks may differ
+	asked chan struct{} // has an element when the clock is to be compared soon
+}
+
+func newTimekeeper(machine node.Steadier, most time.Duration) timekeeper {
+	asked := make(chan struct{}, 1)
+	return timekeeper{most: most, asked: asked, Timekeeper: node.NewTimekeeper(machine, most, func() {
+		select {
+		case asked <- struct{}{}:
+		default: // a comparison is due already
+		}
+	})}
+}
 
 // clockWatch has the clock of the machine compared with those of other processes, now and then and as soon as it has
 // jumped. The process goes by the time that most of them have.
 type clockWatch struct {
-	*env
-	*node.Timekeeper
-	member   *member
-	most     time.Duration // how far two clocks may differ
-	asked    chan struct{} // has an element when the clock is to be compared soon
-	compared atomic.Bool   // the clock has been compared with those of other processes, if there are any
-	isolated atomic.Bool   // nobody has answered in the last round of run
+	timekeeper
+	workOffline bool
+	self        node.Identity
+	core        *node.Process
+	peers       *rpc.Peers
+	member      *member
+	log         zerolog.Logger
+	throttle    telemetry.Throttle
+
+	compared atomic.Bool // the clock has been compared with those of other processes, if there are any
+	isolated atomic.Bool // nobody has answered in the last round of run
 }
 
 const (
@@ -27,20 +52,6 @@ const (
 	clockSuspicion = time.Second // between two when something is wrong, or nobody has answered yet
 	clockPeers     = 4           // processes that are asked
 )
-
-func newClockWatch(m *member, machine node.Steadier, most time.Duration) *clockWatch {
-	w := &clockWatch{env: m.env, member: m, most: most, asked: make(chan struct{}, 1)}
-	w.Timekeeper = node.NewTimekeeper(machine, most, w.ask)
-	return w
-}
-
-// ask wants the clock compared soon.
-func (w *clockWatch) ask() {
-	select {
-	case w.asked <- struct{}{}:
-	default: // it is going to be
-	}
-}
 
 // greeted compares the clock with those of processes that have introduced themselves, unless it is known to be right.
 func (w *clockWatch) greeted(answers []node.Greeting) {
@@ -81,19 +92,19 @@ func (w *clockWatch) report(answered bool) (ok bool) {
 	_, checked := w.Agreed()
 	switch {
 	case err != nil:
-		w.logThrottle.Do("clock", func() {
+		w.throttle.Do("clock", func() {
 			w.log.Error().Err(err).Msg("rejecting writes because the servers' clocks disagree; synchronize this machine and its peers with NTP")
 		})
 	case answered && checked:
-		w.logThrottle.Do("clock", func() {
+		w.throttle.Do("clock", func() {
 			w.log.Error().Stringer("ahead", off).Msg("this machine's clock is wrong, so the server is using its peers' time; synchronize the clock with NTP")
 		})
 	case !checked:
 		text := "the clock has jumped ahead, as it does after a sleep; writes resume when another server has confirmed the time"
-		if w.cfg.WorkOffline {
+		if w.workOffline {
 			text += ", or when this peer works offline"
 		}
-		w.logThrottle.Do("jump", func() { w.log.Info().Stringer("by", off).Msg(text) })
+		w.throttle.Do("jump", func() { w.log.Info().Stringer("by", off).Msg(text) })
 	}
 	return false
 }
@@ -115,11 +126,11 @@ func (w *clockWatch) acceptJump() {
 
 // compare asks some of the processes at the addresses for their time, and reports whether that was of use.
 func (w *clockWatch) compare(ctx context.Context, addrs []string) bool {
-	connected := w.member.peers.Connected
+	connected := w.peers.Connected
 	if w.Err() != nil {
 		connected = func(string) bool { return false } // others than last time, who may agree
 	}
-	return w.compareWith(w.member.joiner().Greet(ctx, clocksToAsk(addrs, connected)))
+	return w.compareWith(w.member.Greet(ctx, clocksToAsk(addrs, connected)))
 }
 
 // clocksToAsk chooses at random, but first among those that are connected: connections that nobody else needs, each
@@ -142,7 +153,7 @@ func clocksToAsk(addrs []string, connected func(addr string) bool) []string {
 func (w *clockWatch) compareWith(others []node.Greeting) bool {
 	var ahead []time.Duration
 	for _, g := range others {
-		if g.Err == nil && g.Process.Process != w.local.Identity.Process {
+		if g.Err == nil && g.Process.Process != w.self.Process {
 			ahead = append(ahead, offset(g.Ahead, g.Took, w.most))
 		}
 	}

@@ -15,7 +15,6 @@ import (
 	"github.com/chordkv/chord/internal/testutil/raced"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
-	"github.com/chordkv/chord/rpc"
 )
 
 // TestClocksToAsk: those that are connected come first, and who is chosen among equals is chance.
@@ -106,23 +105,22 @@ func testClockOfTheLast(t *testing.T) {
 	machine := &sleeper{Live: node.NewLive()}
 	defer machine.Close()
 	cfg := node.DefaultConfig()
-	m := &member{env: &env{local: &rpc.Local{}}}
-	clock := newClockWatch(m, machine, cfg.MaxClockAhead)
+	clock := &clockWatch{timekeeper: newTimekeeper(machine, cfg.MaxClockAhead)}
 	var err error
 	id := node.Identity{Process: [16]byte{1}, VNodes: 1}
-	if m.core, err = node.New(cfg, id, "127.0.0.1:1", nil, clock.Timekeeper, store.NewMemory(), node.Events{}); err != nil {
+	if clock.core, err = node.New(cfg, id, "127.0.0.1:1", nil, clock.Timekeeper, store.NewMemory(), node.Events{}); err != nil {
 		t.Fatal(err)
 	}
-	defer m.core.Stop()
-	if err := m.core.Create(); err != nil {
+	defer clock.core.Stop()
+	if err := clock.core.Create(); err != nil {
 		t.Fatal(err)
 	}
 	machine.slept.Store(int64(time.Hour))
-	if m.core.Status().ClockError == nil {
+	if clock.core.Status().ClockError == nil {
 		t.Fatal("the clock has jumped, and nobody has noticed")
 	}
 	clock.compareWith([]node.Greeting{{Err: node.ErrUnreachable}})
-	if err := m.core.Status().ClockError; err != nil {
+	if err := clock.core.Status().ClockError; err != nil {
 		t.Errorf("writes are refused: %v", err)
 	}
 }
@@ -144,7 +142,7 @@ func TestClockErrorNeedsWitnesses(t *testing.T) {
 			machine := &sleeper{Live: node.NewLive()}
 			defer machine.Close()
 			var log strings.Builder
-			clock := newClockWatch(&member{env: &env{log: zerolog.New(&log)}}, machine, node.DefaultConfig().MaxClockAhead)
+			clock := &clockWatch{timekeeper: newTimekeeper(machine, node.DefaultConfig().MaxClockAhead), log: zerolog.New(&log)}
 			machine.slept.Store(int64(time.Hour))
 			if test.others != nil {
 				clock.Compare(test.others)

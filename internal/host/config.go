@@ -1,10 +1,9 @@
 package host
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"net"
-	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,6 +16,7 @@ import (
 	"github.com/chordkv/chord/internal/base/platform"
 	"github.com/chordkv/chord/internal/contract/defaults"
 	"github.com/chordkv/chord/internal/dataformat"
+	"github.com/chordkv/chord/internal/host/address"
 	"github.com/chordkv/chord/internal/host/frontend"
 	"github.com/chordkv/chord/internal/input/typed"
 	"github.com/chordkv/chord/node"
@@ -29,11 +29,11 @@ import (
 type Config struct {
 	Listen    string   // HOST:PORT for nodes and clients; port 0 takes any that is free
 	Advertise string   // HOST:PORT under which the others reach it; empty: the listen address
-	Join      []string // HOST:PORT of members, or sources of those (source.go)
+	Join      []string // HOST:PORT of members, or sources of those
 	Bootstrap int      // processes that a new ring waits for; 0: does not bootstrap with others
 	Placement string   // of the keys of a ring that this process starts: slot or sha256
 
-	ChosenListen bool // the program has chosen Listen, not the user; see Config.roams
+	ChosenListen bool // the program has chosen Listen, not the user; see address.Settings.Roams
 
 	Gossip           string // HOST:PORT; empty: the listen address with the next port; "off": none
 	GossipAdvertise  string // HOST:PORT under which the others reach it; empty: derived from Advertise and Gossip
@@ -113,8 +113,7 @@ const (
 	MinorityRefuse = "refuse"
 	MinorityServe  = "serve"
 
-	defaultPort = 7400
-	maxVNodes   = 1024
+	maxVNodes = 1024
 	// minMaxMemory is less than anybody means: who gives less counts in mebibytes.
 	minMaxMemory = 1 << 20
 	// Off in place of an address means none.
@@ -142,7 +141,7 @@ func PeerToPeerConfig() Config {
 func configFor(n node.Config) Config {
 	p := store.DefaultPebbleOptions()
 	return Config{
-		Listen: fmt.Sprintf("127.0.0.1:%d", defaultPort), Data: "./chord-data", Store: StorePebble, Sync: "always", Placement: defaults.Placement.String(),
+		Listen: fmt.Sprintf("127.0.0.1:%d", address.DefaultPort), Data: "./chord-data", Store: StorePebble, Sync: "always", Placement: defaults.Placement.String(),
 		Replicas: n.Replicas, WriteQuorum: n.WriteQuorum, ReadQuorum: n.ReadQuorum, Successors: n.Successors, VNodes: defaults.VNodes, GossipPace: defaults.GossipPace, RoutingPeers: n.RoutingPeers,
 		FingerBase: n.FingerBase, FingerCandidates: n.FingerCandidates, PeerToPeer: n.PeerToPeer,
 		StabilizeInterval: n.StabilizeInterval, FixFingersInterval: n.FixFingersInterval,
@@ -167,6 +166,56 @@ func (c Config) nodeConfig() node.Config {
 	return n
 }
 
+// addresses returns the settings for package address.
+func (c Config) addresses() address.Settings {
+	s := address.Settings{
+		Listen: c.Listen, Advertise: c.Advertise, ChosenListen: c.ChosenListen, Join: c.Join, Data: c.Data,
+		PeerToPeer: c.PeerToPeer, InMemory: c.Store == StoreMemory, StartOffline: c.WorkOffline, NeverGuest: c.Insecure,
+		NeedsGossip: enabled(c.RespCluster) || enabled(c.RespSentinel), OtherListeners: []string{c.Admin, c.Gossip},
+	}
+	for _, a := range c.doors() {
+		s.OtherListeners = append(s.OtherListeners, a.addr)
+	}
+	return s
+}
+
+// at returns the settings of a start in the given place.
+func (c Config) at(place address.Placement) Config {
+	c.Listen, c.Advertise = cmp.Or(place.Listen, c.Listen), cmp.Or(place.Advertise, c.Advertise)
+	if place.Disconnected != nil || place.Role.IsGuest() { // memberlist needs an IP address
+		c.Gossip = Off
+	}
+	if slices.Contains(place.Unavailable, c.Admin) {
+		c.Admin = Off
+	}
+	for _, a := range c.doors() {
+		if slices.Contains(place.Unavailable, a.addr) {
+			*c.door(a.setting) = Off
+		}
+	}
+	return c
+}
+
+// withAddressesOf undoes Config.at, and restores the gossip address that a guest does without.
+func (c Config) withAddressesOf(given Config) Config {
+	c.Listen, c.Advertise, c.Gossip = given.Listen, given.Advertise, given.Gossip
+	return c
+}
+
+// isCache reports whether the operator has accepted in advance that the ring loses keys.
+func (c Config) isCache() bool { return c.Store == StoreMemory || c.ForgetDead > 0 && !c.PeerToPeer }
+
+// GossipAddr returns where to gossip, by default at the port after that for nodes; empty if nowhere.
+func (c Config) GossipAddr() string {
+	switch c.Gossip {
+	case Off:
+		return ""
+	case "":
+		return address.ShiftPort(c.Listen, gossipPortOffset) // any free one if that is
+	}
+	return c.Gossip
+}
+
 // HasAdmin reports whether there is to be an admin listener.
 func (c Config) HasAdmin() bool { return c.Admin != "" && c.Admin != Off }
 
@@ -179,17 +228,8 @@ func (c *Config) Tidy() {
 	c.Zone = norm.NFC.String(c.Zone)
 	c.Join = slices.Clone(c.Join)
 	for i, seed := range c.Join {
-		c.Join[i] = WithPort(seed)
+		c.Join[i] = address.WithPort(seed)
 	}
-}
-
-// WithPort adds the port where processes listen by default to a host that has none.
-func WithPort(addr string) string {
-	host := strings.TrimSuffix(strings.TrimPrefix(strings.TrimSpace(addr), "["), "]")
-	if _, err := netip.ParseAddr(host); err == nil || isName(host) && strings.Trim(host, "0123456789") != "" { // or it is a port
-		return net.JoinHostPort(host, strconv.Itoa(defaultPort))
-	}
-	return addr
 }
 
 // Validate reports every problem at once, each beginning with the name of the setting.
@@ -242,7 +282,7 @@ func (c Config) Validate() error {
 func (c Config) validateAddresses() error {
 	var errs []error
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
-	listenHost, _, err := SplitAddr(c.Listen)
+	listenHost, _, err := address.Split(c.Listen)
 	switch {
 	case err != nil:
 		bad("listen: %w", err)
@@ -251,18 +291,18 @@ func (c Config) validateAddresses() error {
 		bad("tls must be %s or %s, but is %q", TLSAuto, TLSOn, c.TLS)
 	}
 	if c.Advertise == "" {
-		if err == nil && isUnspecified(listenHost) && !c.choosesAdvertise() {
+		if err == nil && address.IsUnspecified(listenHost) && !c.addresses().ChoosesAdvertise() {
 			bad("listen: %s is a wildcard address, which other servers cannot dial; add --advertise HOST:PORT", c.Listen)
 		}
-	} else if host, port, err := SplitAddr(c.Advertise); err != nil {
+	} else if host, port, err := address.Split(c.Advertise); err != nil {
 		bad("advertise: %w", err)
-	} else if isUnspecified(host) || port == 0 {
+	} else if address.IsUnspecified(host) || port == 0 {
 		bad("advertise: other servers cannot connect to %s; give a specific host and port", c.Advertise)
 	}
 	if c.HasAdmin() {
-		if host, _, err := SplitAddr(c.Admin); err != nil {
+		if host, _, err := address.Split(c.Admin); err != nil {
 			bad("admin: %w; \"off\" disables it", err)
-		} else if !IsLoopback(host) && !c.Insecure && !c.encrypts() {
+		} else if !address.IsLoopback(host) && !c.Insecure && !c.encrypts() {
 			bad("admin: %s is reachable from other machines and this server is not encrypted, "+
 				"so anyone could remove it from the ring; use 127.0.0.1, off or --tls on, or add --insecure if the network is trusted", c.Admin)
 		}
@@ -271,7 +311,7 @@ func (c Config) validateAddresses() error {
 				bad("admin-names must list host names without ports, such as ring.example.com, but contains %q", name)
 			}
 		}
-		if _, port, err := SplitAddr(c.Admin); err == nil && port != 0 && c.Admin == c.Listen {
+		if _, port, err := address.Split(c.Admin); err == nil && port != 0 && c.Admin == c.Listen {
 			bad("admin: %s is also the listen address; choose another port", c.Admin)
 		}
 	}
@@ -298,26 +338,26 @@ func (c Config) validateGossip() error {
 		return errors.Join(errs...)
 	}
 	addr := c.GossipAddr()
-	host, port, err := SplitAddr(addr)
+	host, port, err := address.Split(addr)
 	switch {
 	case err != nil && c.Gossip != "":
 		bad("gossip: %w; \"off\" disables it", err)
 	case err != nil:
-		if _, _, err := SplitAddr(c.Listen); err == nil { // else that is what is wrong
+		if _, _, err := address.Split(c.Listen); err == nil { // else that is what is wrong
 			bad("gossip: the default is the --listen port plus 1, but %s already has the highest port; choose an address with --gossip", c.Listen)
 		}
-	case c.Gossip != "" && !IsLoopback(host) && !c.Insecure && !c.encrypts():
+	case c.Gossip != "" && !address.IsLoopback(host) && !c.Insecure && !c.encrypts():
 		bad("gossip: %s is reachable from other machines and this server is not encrypted; "+
 			"use 127.0.0.1, off or --tls on, or add --insecure if the network is trusted", addr)
 	case port != 0 && (addr == c.Listen || addr == c.Admin):
 		bad("gossip: %s is also the listen or admin address; choose another with --gossip", addr)
-	case c.Gossip != "" && isUnspecified(host) && c.Advertise == "" && c.GossipAdvertise == "" && !c.choosesAdvertise():
+	case c.Gossip != "" && address.IsUnspecified(host) && c.Advertise == "" && c.GossipAdvertise == "" && !c.addresses().ChoosesAdvertise():
 		bad("gossip: %s is a wildcard address, which other servers cannot dial; add --gossip-advertise HOST:PORT", addr)
 	}
 	if c.GossipAdvertise != "" {
-		if host, port, err := SplitAddr(c.GossipAdvertise); err != nil {
+		if host, port, err := address.Split(c.GossipAdvertise); err != nil {
 			bad("gossip-advertise: %w", err)
-		} else if isUnspecified(host) || port == 0 {
+		} else if address.IsUnspecified(host) || port == 0 {
 			bad("gossip-advertise: other servers cannot connect to %s; give a specific host and port", c.GossipAdvertise)
 		}
 	}
@@ -333,7 +373,7 @@ func (c Config) validateStart() error {
 		own = c.Advertise
 	}
 	for _, seed := range c.Join {
-		if _, err := parseSource(seed); err != nil {
+		if err := address.CheckSource(seed); err != nil {
 			bad("join: %w", err)
 		}
 	}
@@ -343,48 +383,8 @@ func (c Config) validateStart() error {
 		bad("bootstrap-expect must not be negative, but is %d", c.Bootstrap)
 	case c.Bootstrap > 1 && !others:
 		bad("bootstrap-expect: this server is set to wait for %d servers, but --join lists no other server", c.Bootstrap)
-	case c.Bootstrap == 0 && len(c.Join) > 0 && !others && !c.roams(): // a peer can inherit the address of its seed
+	case c.Bootstrap == 0 && len(c.Join) > 0 && !others && !c.addresses().Roams(): // a peer can inherit the address of its seed
 		bad("join: %s is this server's own address; give another server's address, or omit --join to create a ring", own)
 	}
 	return errors.Join(errs...)
-}
-
-// SplitAddr splits HOST:PORT; the host may be empty, the port must be a number.
-func SplitAddr(addr string) (host string, port int, err error) {
-	if err := typed.Value(addr); err != nil {
-		return "", 0, fmt.Errorf("%q: %w", addr, err)
-	}
-	if strings.ContainsFunc(addr, unicode.IsSpace) {
-		return "", 0, fmt.Errorf("the address %q contains a space; use HOST:PORT, and separate list items with commas", addr)
-	}
-	host, portText, err := net.SplitHostPort(addr)
-	if err != nil {
-		return "", 0, fmt.Errorf("the address %q must have the form HOST:PORT, such as 127.0.0.1:7400", addr)
-	}
-	n, err := strconv.ParseUint(portText, 10, 16)
-	if err != nil {
-		return "", 0, fmt.Errorf("the address %q must end with a port from 0 to 65535", addr)
-	}
-	return host, int(n), nil
-}
-
-// ShiftPort adds to the port of a valid address; port 0, any that is free, stays.
-func ShiftPort(addr string, by int) string {
-	host, port, err := SplitAddr(addr)
-	if err != nil || port == 0 {
-		return addr
-	}
-	return net.JoinHostPort(host, strconv.Itoa(port+by))
-}
-
-// IsLoopback reports whether only this machine can reach the host. A name other than localhost may resolve to anything.
-func IsLoopback(host string) bool {
-	ip, err := netip.ParseAddr(host)
-	return host == "localhost" || err == nil && ip.IsLoopback()
-}
-
-// isUnspecified reports whether the host stands for all addresses of the machine.
-func isUnspecified(host string) bool {
-	ip, err := netip.ParseAddr(host)
-	return host == "" || err == nil && ip.IsUnspecified()
 }

@@ -30,7 +30,7 @@ func TestPortsShareConnections(t *testing.T) {
 			p.kill()
 			running.Wait()
 		})
-		for !p.doorsListen.Load() {
+		for !p.doors.listening.Load() {
 			time.Sleep(time.Second)
 		}
 		fill := func(d *Door) (served []net.Conn) {
@@ -64,7 +64,7 @@ func TestPortsShareConnections(t *testing.T) {
 		if got, want := len(fill(p.Doors()[2])), p.connections.Reserve(); got != want {
 			t.Errorf("another port served %d clients, want %d", got, want)
 		}
-		if got := p.refused.Load(); got != 2 {
+		if got := p.connections.refused.Load(); got != 2 {
 			t.Errorf("%d refusals were counted, want 2", got)
 		}
 		put(t, cfg.Listen, "key", "value")

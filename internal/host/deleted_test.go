@@ -26,14 +26,14 @@ func TestDeletedFilesAreNoticed(t *testing.T) {
 		wantMissing := func(path string, want bool) {
 			t.Helper()
 			time.Sleep(3 * time.Second)
-			seen, err := p.member.peers.Observe(t.Context(), cfg.Listen, new(chordv1.ObserveRequest))
+			seen, err := p.peers.Observe(t.Context(), cfg.Listen, new(chordv1.ObserveRequest))
 			mustSucceed(t, err)
 			if got := fmt.Sprint(seen.GetTroubles()); strings.Contains(got, path) != want || isDeleted(path) != want {
 				t.Fatalf("got the troubles %s; want %s to be missing: %v", got, path, want)
 			}
 			wantValue(t, cfg.Listen, "key", "value")
 		}
-		identity := cfg.identityPath()
+		identity := filepath.Join(cfg.Data, "chord.json")
 		wantMissing(identity, false)
 		mustSucceed(t, os.Mkdir(identity+".tmp", 0o700)) // so that the file cannot be rewritten
 		mustSucceed(t, os.Remove(identity))

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"fmt"
+	"net/netip"
 	"strings"
 	"testing"
 	"time"
@@ -115,7 +116,7 @@ func TestRestartWithNobodyInReach(t *testing.T) {
 			if reply, err := firstReplyLine("PING"); reply != "+PONG" {
 				t.Errorf("later: got %q and %v, want PONG", reply, err)
 			}
-			if h, err := client(t, localPort).Hello(t.Context()); err != nil || h.Member || ipOf(h.Addr).IsLoopback() {
+			if h, err := client(t, localPort).Hello(t.Context()); err != nil || h.Member || netip.MustParseAddrPort(h.Addr).Addr().IsLoopback() {
 				t.Errorf("on the loopback address: got %+v and %v, want a server outside the ring that has a network address", h, err)
 			}
 			l.awaitOffline()

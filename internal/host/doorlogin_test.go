@@ -25,7 +25,7 @@ func testDoorsOfAnEncryptedRing(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer p.release()
-	if err := p.member.enter(t.Context()); err != nil {
+	if err := p.enter(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if err := p.doors.open(); err != nil {

@@ -62,7 +62,7 @@ func TestSalvagedServerMayMove(t *testing.T) {
 		put(t, w.servers[0].cfg.Listen, "key", "value")
 		for _, p := range w.servers {
 			eventually(t, func() error {
-				if peers := p.data.peers(); len(peers) < 2 {
+				if peers := p.data.Peers(); len(peers) < 2 {
 					return fmt.Errorf("%s has saved only the peers %v", p.cfg.Listen, peers)
 				}
 				return nil

@@ -73,8 +73,8 @@ func (s *limited) fill() {
 func (s *limited) useUpReserve() {
 	s.t.Helper()
 	excess := node.Record{Key: []byte("excess"), Value: make([]byte, s.cfg.MaxMemory), Version: node.Version{Time: 1}}
-	_, err := s.data.records.Replace([]node.Record{excess}, []node.Version{{}})
-	if err != nil || s.data.records.Deletable() == nil {
+	_, err := s.data.Records.Replace([]node.Record{excess}, []node.Version{{}})
+	if err != nil || s.data.Records.Deletable() == nil {
 		s.t.Fatalf("the reserve is not used up: %v", err)
 	}
 }
@@ -263,7 +263,7 @@ func testTransactionLargerThanFreeMemory(t *testing.T) {
 		}
 		return nil
 	})
-	if n := s.data.records.Stats().Tombstones; n > 0 {
+	if n := s.data.Records.Stats().Tombstones; n > 0 {
 		t.Errorf("the rejected transaction has left %d tombstones", n)
 	}
 	s.client.want(":1", "EVAL", script, 1, "{t}", 100, value)

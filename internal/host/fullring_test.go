@@ -56,7 +56,7 @@ func testTransactionsOutlastTheReserve(t *testing.T) {
 		}
 		for _, s := range all {
 			eventually(t, func() error {
-				if n := s.data.records.Stats().MemoryBytes; n < keys*50_000 || !s.upgrade.Complete() {
+				if n := s.data.Records.Stats().MemoryBytes; n < keys*50_000 || !s.upgrade.Complete() {
 					return fmt.Errorf("%s is not ready, and stores %d bytes", s.Addr(), n)
 				}
 				return nil

@@ -4,19 +4,22 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
-	"net"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/rs/zerolog"
 
-	"github.com/chordkv/chord/internal/base/platform"
+	"github.com/chordkv/chord/internal/host/address"
+	"github.com/chordkv/chord/internal/host/frontend"
 	"github.com/chordkv/chord/internal/host/telemetry"
+	"github.com/chordkv/chord/internal/host/upgrade"
 	"github.com/chordkv/chord/internal/observe/dash"
 	"github.com/chordkv/chord/internal/observe/eventlog"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring/peertable"
+	"github.com/chordkv/chord/rpc"
+	"github.com/chordkv/chord/rpc/access"
 	"github.com/chordkv/chord/rpc/gossip"
 )
 
@@ -34,65 +37,29 @@ const (
 
 // gossiper runs a server's gossip.
 type gossiper struct {
-	*env
-	member   *member       // knows the seeds and the ring neighbors
-	witness  *dash.Witness // remembers for the dashboard what gossip has said
-	counted  *telemetry.Counters
-	listener *gossip.Listener // nil: the process does not gossip
-	failure  error            // the fatal error for which the server stops, if any
+	listener *gossip.Listener // nil if the server does not gossip
+	pace     time.Duration
+	launch   gossip.Launch
+	started  time.Time
+	log      zerolog.Logger
+	throttle telemetry.Throttle
+
+	local  *rpc.Local
+	core   *node.Process
+	live   *node.Live
+	guard  *access.Guard // nil in a plaintext ring
+	seeds  *address.Seeds
+	member *member
+
+	// These receive gossip's reports, as the core does.
+	witness   *dash.Witness
+	counted   *telemetry.Counters
+	otherRing *otherRing
+	upgrade   *upgrade.Tracker
+	directory *frontend.Directory
 
 	mu     sync.Mutex
-	gossip *gossip.Gossip // nil until the process is a member of a ring
-}
-
-// listen binds the address for gossip, if there is to be any.
-func (c *gossiper) listen() error {
-	addr := c.cfg.GossipAddr()
-	if addr == "" {
-		return nil
-	}
-	l, err := gossip.Listen(addr)
-	if platform.IsPortUnavailable(err) && c.options.AnyGossip && c.cfg.Gossip == "" {
-		l, err = gossip.Listen(anyPort(addr))
-	}
-	if err != nil {
-		return &ListenError{Setting: "gossip", Addr: addr, Err: err}
-	}
-	c.listener = l
-	return nil
-}
-
-// anyPort returns an address with port 0 in place of its own.
-func anyPort(addr string) string {
-	host, _, _ := net.SplitHostPort(addr)
-	return net.JoinHostPort(host, "0")
-}
-
-// GossipAddr returns where to gossip, by default at the port after that for nodes; empty if nowhere.
-func (c Config) GossipAddr() string {
-	switch c.Gossip {
-	case Off:
-		return ""
-	case "":
-		return ShiftPort(c.Listen, gossipPortOffset) // any free one if that is
-	}
-	return c.Gossip
-}
-
-// advertised returns where others reach the process's gossip; empty if there is none.
-func (c *gossiper) advertised() string {
-	switch {
-	case c.listener == nil:
-		return ""
-	case c.cfg.GossipAdvertise != "":
-		return c.cfg.GossipAdvertise
-	}
-	bound := c.listener.Addr()
-	if host, _, err := net.SplitHostPort(c.cfg.Advertise); err == nil {
-		_, port, _ := net.SplitHostPort(bound)
-		return net.JoinHostPort(host, port)
-	}
-	return bound
+	gossip *gossip.Gossip // see running
 }
 
 // run joins the cluster's gossip, and keeps reconnecting to missing servers until ctx ends. It learns their gossip
@@ -107,7 +74,7 @@ func (c *gossiper) run(ctx context.Context) {
 		if err := c.join(ctx); err != nil {
 			wait = retry
 			retry = min(2*retry, gossipMaxRetry)
-			c.logThrottle.Do("gossip", func() {
+			c.throttle.Do("gossip", func() {
 				c.log.Debug().Err(err).Msg("gossip has not reached all known servers; retrying")
 			})
 		} else {
@@ -124,7 +91,7 @@ func (c *gossiper) run(ctx context.Context) {
 
 // rejoinPeriod is how long a restarted server keeps announcing itself. Under a new address, it is not accepted until
 // its previous incarnation has been declared dead.
-func (c *gossiper) rejoinPeriod() time.Duration { return 10 * c.cfg.GossipPace }
+func (c *gossiper) rejoinPeriod() time.Duration { return 10 * c.pace }
 
 // join introduces the process to some of the processes that it knows and gossip does not.
 func (c *gossiper) join(ctx context.Context) error {
@@ -148,7 +115,7 @@ func (c *gossiper) join(ctx context.Context) error {
 // lost returns the addresses of processes that gossip does not show: those that the ring knows, seeds and
 // remembered ones.
 func (c *gossiper) lost(ctx context.Context, g *gossip.Gossip, now time.Time) []string {
-	addrs := withoutGuests(append(c.member.seeds.candidates(ctx), c.core.Known()...))
+	addrs := address.WithoutGuests(append(c.seeds.Candidates(ctx), c.core.Known()...))
 	slices.Sort(addrs)
 	addrs = slices.Compact(addrs)
 	shown := c.shown(g, now)
@@ -169,7 +136,7 @@ func (c *gossiper) shown(g *gossip.Gossip, now time.Time) func(addr string) bool
 
 // meet asks the process at an address where it gossips, and introduces this one there.
 func (c *gossiper) meet(ctx context.Context, g *gossip.Gossip, addr string) error {
-	h := c.member.joiner().Greet(ctx, []string{addr})[0]
+	h := c.member.Greet(ctx, []string{addr})[0]
 	if h.Err != nil || h.GossipAddr == "" {
 		return h.Err // who does not gossip is no failure
 	}
@@ -183,12 +150,12 @@ func (c *gossiper) start(ctx context.Context) (*gossip.Gossip, error) {
 		return g, nil
 	}
 	cluster, _ := c.local.Cluster()
-	cfg := gossip.PacedConfig(c.cfg.GossipPace)
+	cfg := gossip.PacedConfig(c.pace)
 	cfg.Cluster, cfg.Advertise = cluster.String(), c.local.GossipAddr
-	cfg.Self = gossip.Member{Identity: c.local.Identity, Addr: c.local.Addr, Zone: c.cfg.Zone, Version: c.local.Version, Launch: c.options.Launch, Door: c.directory.Door(), Programs: true}
+	cfg.Self = gossip.Member{Identity: c.local.Identity, Addr: c.local.Addr, Zone: c.local.ZoneName, Version: c.local.Version, Launch: c.launch, Door: c.directory.Door(), Programs: true}
 	cfg.Self.Standalone = c.directory.Standalone()
-	if guard := c.member.encryption.guard; guard != nil {
-		cfg.Certificates = guard.Certificates()
+	if c.guard != nil {
+		cfg.Certificates = c.guard.Certificates()
 	}
 	g, err := gossip.Start(ctx, c.listener, cfg, c.events(), c.log.With().Str("part", "gossip").Logger())
 	if err != nil {
@@ -237,7 +204,7 @@ func (c *gossiper) events() gossip.Events {
 		Sighted:   c.core.HearSightings,
 		Foreign: func(addr, cluster string) {
 			own, _ := c.local.Cluster()
-			c.logThrottle.Do("foreign "+cluster, func() {
+			c.throttle.Do("foreign "+cluster, func() {
 				c.log.Error().Str("with", addr).Str("theirs", cluster).Stringer("ours", own).
 					Msg("wrong cluster: refused to gossip with a server of another ring; no data was exchanged. If either server has a gossip address that was previously used in the other ring, give that server a different --gossip address. Otherwise, correct --join on the server that opened the connection")
 			})
@@ -282,14 +249,15 @@ func (c *gossiper) running() *gossip.Gossip {
 }
 
 // leave announces the shutdown and stops gossip, because a server that still answers probes does not count as stopped.
-// Peers verify the announcement with an RPC, so call leave after the RPC server has stopped.
-func (c *gossiper) leave() {
-	if c.listener == nil || c.options.ringStop != nil && c.options.ringStop.Err() != nil && !c.member.handedOver.Load() {
+// Peers verify the announcement with an RPC, so call leave after the RPC server has stopped. failure is the fatal error
+// for which the server stops, if any.
+func (c *gossiper) leave(failure error, hasLeft bool) {
+	if c.listener == nil {
 		return
 	}
 	if g := c.running(); g != nil {
 		c.meetNeighbors(g)
-		if err := g.LeaveAfter(c.failure, c.member.hasLeft(), gossipLeaveTimeout); err != nil {
+		if err := g.LeaveAfter(failure, hasLeft, gossipLeaveTimeout); err != nil {
 			c.log.Debug().Err(err).Msg("could not tell all other servers that this server is shutting down")
 		}
 	}
@@ -326,4 +294,12 @@ func (c *gossiper) close() {
 		g.Close()
 	}
 	_ = c.listener.Shutdown() // it never fails
+}
+
+// alive returns the servers that gossip considers alive, or nil if gossip is not running.
+func (c *gossiper) alive() []gossip.Member {
+	if g := c.running(); g != nil {
+		return g.Members()
+	}
+	return nil
 }

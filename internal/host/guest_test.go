@@ -19,7 +19,6 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/chordkv/chord/internal/base/network"
-	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/observe/dash"
 	"github.com/chordkv/chord/internal/observe/doctor"
 	"github.com/chordkv/chord/internal/testutil/memnet"
@@ -407,7 +406,7 @@ func TestGuestsAndRelaysComeAndGo(t *testing.T) {
 			t.Fatal(err)
 		}
 		a.launch().await(true)
-		if err := <-twin.launch().done; !errors.Is(err, node.ErrTaken) || twin.joined() != nil || checkNotDuplicate(twin.cfg) == nil {
+		if err := <-twin.launch().done; !errors.Is(err, node.ErrTaken) || twin.joined() != nil || isDeleted(filepath.Join(twin.cfg.Data, duplicateName)) {
 			t.Errorf("the copy ends with %v; want it marked before it has joined", err)
 		}
 		share("2", a, b)
@@ -603,39 +602,6 @@ func TestFiftyPeers(t *testing.T) {
 			}
 			crashing.Wait()
 		})
-	}
-}
-
-func TestNeededRelays(t *testing.T) {
-	const public, private, own = "203.0.113.1:7400", "10.0.0.1:7400", "192.168.1.10:7400"
-	guest := network.GuestAddr([16]byte{})
-	reaches := func(peer string) callBack { return callBack{contract.CallBack{PeerToPeer: true}, peer} }
-	fails := func(peer string) callBack {
-		return callBack{contract.CallBack{PeerToPeer: true, Failure: "timeout"}, peer}
-	}
-	for name, c := range map[string]struct {
-		own      string
-		attempts []callBack
-		want     []string
-	}{
-		"nobody responds":                  {own, nil, nil},
-		"reachable":                        {own, []callBack{reaches(public), reaches(guest)}, nil},
-		"behind NAT":                       {own, []callBack{fails(public), fails(guest)}, []string{public}},
-		"reached from its own home":        {own, []callBack{reaches(private), fails(public)}, []string{public}},
-		"behind a carrier's NAT":           {"100.64.0.9:7400", []callBack{reaches(private), fails(public)}, []string{public}},
-		"in the home of a public relay":    {own, []callBack{reaches(public), fails(guest)}, []string{public}},
-		"as reachable as the other relay":  {own, []callBack{reaches(private), fails(guest)}, nil},
-		"public, with one broken link":     {"203.0.113.9:7400", []callBack{reaches(private), fails(public)}, nil},
-		"public, behind a firewall":        {"203.0.113.9:7400", []callBack{fails(public)}, []string{public}},
-		"in a ring without --peer-to-peer": {own, []callBack{{contract.CallBack{Failure: "timeout"}, public}}, nil},
-	} {
-		var got []string
-		for _, relay := range neededRelays(c.own, c.attempts) {
-			got = append(got, relay.peer)
-		}
-		if !slices.Equal(got, c.want) {
-			t.Errorf("%s: got %v, want %v", name, got, c.want)
-		}
 	}
 }
 

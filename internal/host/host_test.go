@@ -1,15 +1,18 @@
 package host
 
 import (
+	"errors"
 	"flag"
+	"io/fs"
+	"net"
 	"os"
 	"testing"
-	"time"
 
 	"google.golang.org/grpc"
 
 	"github.com/chordkv/chord/internal/testutil/ballast"
 	"github.com/chordkv/chord/internal/testutil/testtier"
+	"github.com/chordkv/chord/internal/testutil/wait"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
 	"github.com/chordkv/chord/rpc"
@@ -24,7 +27,7 @@ func TestMain(m *testing.M) {
 }
 
 // testTimeout is how long a condition may take before a test gives up on it.
-const testTimeout = time.Minute
+const testTimeout = wait.Timeout
 
 // inMemory returns the settings of one process of several: any free port, and nothing on disk.
 func inMemory() Config {
@@ -37,20 +40,18 @@ func inMemory() Config {
 // smallStore is an Options.TuneStore. In the quick tier, it spares each new server the writing of 32 MiB of ballast.
 func smallStore(o *store.PebbleOptions) { o.BallastBytes = testtier.Pick(64<<10, o.BallastBytes) }
 
-// eventually waits until there is nothing left to complain about.
-func eventually(t *testing.T, complaint func() error) {
-	t.Helper()
-	pause := 10 * time.Millisecond
-	for deadline := time.Now().Add(testTimeout); ; time.Sleep(pause) {
-		err := complaint()
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatal(err)
-		}
-		pause = min(pause+pause/10, 100*time.Millisecond) // in virtual time, polling is the main cost of a long wait
-	}
+// eventually is short for wait.For.
+var eventually = wait.For
+
+// hostOf returns the HOST of HOST:PORT.
+func hostOf(addr string) string {
+	name, _, _ := net.SplitHostPort(addr)
+	return name
+}
+
+func isDeleted(path string) bool {
+	_, err := os.Stat(path)
+	return errors.Is(err, fs.ErrNotExist)
 }
 
 // dial connects to a gRPC address.

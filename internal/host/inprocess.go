@@ -98,9 +98,8 @@ func (p *process) Run(stop, now context.Context) error { return p.run(stop, now,
 // runGossip is the main task of a server that knows all its peers from the start.
 func (p *process) runGossip(life context.Context) error {
 	var tasks sync.WaitGroup
-	tasks.Go(func() { p.upgrade.Run(life) })
-	tasks.Go(func() { p.doors.run(life) })
-	p.gossiper.run(life)
+	p.startTasks(life, &tasks, doorsOpen)
+	p.startTasks(life, &tasks, inRing)
 	tasks.Wait()
 	return nil
 }

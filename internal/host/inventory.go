@@ -17,51 +17,52 @@ import (
 // programID identifies this operating system process, whose CPU time all of its servers share.
 var programID = rand.Uint64()
 
-// withInventory extends an observer, so that its response includes the server's inventory if the request asks for it.
-func (a *admin) withInventory(m *rpc.Metrics, observe rpc.Observer) rpc.Observer {
+// observer returns what answers Observe. The response includes the server's inventory if the request asks for it.
+func (p *process) observer(m *rpc.Metrics) rpc.Observer {
 	return func(request *chordv1.ObserveRequest) *chordv1.ObserveResponse {
-		response := observe(request)
+		response := p.witness.Observe(request)
+		response.Forced = p.replica.Status()
 		if wanted := request.GetInventory(); wanted != nil {
-			response.Inventory = a.inventory(m, wanted.GetSegments())
+			response.Inventory = p.inventory(m, wanted.GetSegments())
 		}
 		return response
 	}
 }
 
-func (a *admin) inventory(m *rpc.Metrics, withSegments bool) *chordv1.Inventory {
-	nodes := a.core.Status().Nodes
+func (p *process) inventory(m *rpc.Metrics, withSegments bool) *chordv1.Inventory {
+	nodes := p.core.Status().Nodes
 	inventory := &chordv1.Inventory{
-		Zone: a.cfg.Zone, Successors: uint32(a.cfg.Successors), GraceMs: a.core.Grace().Milliseconds(),
-		ForgetDeadMs: a.cfg.ForgetDead.Milliseconds(), RepairRate: int64(a.cfg.RepairRate),
-		RoundTripUs: a.medianRoundTrip(nodes).Microseconds(), SyncUs: a.meanSync().Microseconds(),
-		Usage: a.usage(m), // read first, so that it excludes the work for the segments
+		Zone: p.cfg.Zone, Successors: uint32(p.cfg.Successors), GraceMs: p.core.Grace().Milliseconds(),
+		ForgetDeadMs: p.cfg.ForgetDead.Milliseconds(), RepairRate: int64(p.cfg.RepairRate),
+		RoundTripUs: p.medianRoundTrip(nodes).Microseconds(), SyncUs: p.meanSync().Microseconds(),
+		Usage: p.usage(m), // read first, so that it excludes the work for the segments
 	}
-	if a.gossiper.listener != nil {
-		inventory.GossipPaceMs = a.cfg.GossipPace.Milliseconds()
+	if p.gossipListener != nil {
+		inventory.GossipPaceMs = p.cfg.GossipPace.Milliseconds()
 	}
 	if withSegments {
-		inventory.Segments = a.segments(nodes)
+		inventory.Segments = p.segments(nodes)
 	}
 	return inventory
 }
 
-func (a *admin) usage(m *rpc.Metrics) *chordv1.Usage {
+func (p *process) usage(m *rpc.Metrics) *chordv1.Usage {
 	u := &chordv1.Usage{
-		Program: programID, UptimeNs: int64(time.Since(a.started)), Cores: uint32(runtime.GOMAXPROCS(0)), SentBytes: int64(m.SentBytes()),
+		Program: programID, UptimeNs: int64(time.Since(p.started)), Cores: uint32(runtime.GOMAXPROCS(0)), SentBytes: int64(m.SentBytes()),
 	}
 	user, system := platform.CPUTime()
 	u.CpuNs = int64(user + system)
-	done := a.activity.Totals()
+	done := p.activity.Totals()
 	u.Reads, u.Writes = int64(done.Reads), int64(done.Writes)
 	return u
 }
 
 // medianRoundTrip returns the median round-trip time to the successors of the nodes, or 0 if none is known.
-func (a *admin) medianRoundTrip(nodes []node.NodeStatus) time.Duration {
+func (p *process) medianRoundTrip(nodes []node.NodeStatus) time.Duration {
 	var trips []time.Duration
 	for _, n := range nodes {
 		for _, s := range n.View.Succs {
-			if trip := a.core.RoundTrip(s.Addr); trip > 0 && s.Addr != a.local.Addr {
+			if trip := p.core.RoundTrip(s.Addr); trip > 0 && s.Addr != p.local.Addr {
 				trips = append(trips, trip)
 			}
 		}
@@ -74,9 +75,9 @@ func (a *admin) medianRoundTrip(nodes []node.NodeStatus) time.Duration {
 }
 
 // meanSync returns how long a write waits for the disk on average.
-func (a *admin) meanSync() time.Duration {
-	disk := a.data.onDisk()
-	if disk == nil || a.cfg.Sync != "always" {
+func (p *process) meanSync() time.Duration {
+	disk := p.data.Pebble()
+	if disk == nil || p.cfg.Sync != "always" {
 		return 0
 	}
 	syncs := disk.Metrics().WALSyncs
@@ -84,16 +85,16 @@ func (a *admin) meanSync() time.Duration {
 }
 
 // segments counts the records in the key ranges of the nodes. It returns nil if the store cannot be read.
-func (a *admin) segments(nodes []node.NodeStatus) []*chordv1.Segment {
+func (p *process) segments(nodes []node.NodeStatus) []*chordv1.Segment {
 	var arcs []ring.Arc
 	for _, n := range nodes {
 		if n.Serving {
 			arcs = append(arcs, n.View.Arc())
 		}
 	}
-	counted, err := segments.Of(a.data.records, arcs)
+	counted, err := segments.Of(p.data.Records, arcs)
 	if err != nil {
-		a.log.Warn().Err(err).Msg("cannot count the records of this server's key ranges")
+		p.log.Warn().Err(err).Msg("cannot count the records of this server's key ranges")
 		return nil
 	}
 	list := make([]*chordv1.Segment, len(counted))

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/chordkv/chord/internal/base/platform"
+	"github.com/chordkv/chord/ring"
 )
 
 // Lab is a Ring in this program that one can take apart while it runs, to see it heal: processes can be killed, and new
@@ -148,4 +149,19 @@ func (l *Lab) addrs() (addrs []string) {
 		}
 	}
 	return addrs
+}
+
+// nextID returns the final ID for a server that is added to the Lab. The caller must hold the lock.
+func (l *Lab) nextID() ring.ServerID {
+	if l.options.RandomIDs {
+		return randomID()
+	}
+	var nodes []ring.Ref
+	for _, s := range l.members {
+		if s != nil && !s.killed {
+			nodes = append(nodes, s.core.Nodes()...)
+		}
+	}
+	cfg := l.settings(0)
+	return cfg.layout(nodes).Join(cfg.newServer()).ID
 }

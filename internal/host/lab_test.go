@@ -51,7 +51,7 @@ func whole(t *testing.T, l *Lab, n int) {
 			if s == nil {
 				continue
 			}
-			if r := s.admin.readiness(t.Context(), true); !r.OK() {
+			if r := s.readiness(t.Context(), true); !r.OK() {
 				return fmt.Errorf("%s: %+v", s.local.Addr, r)
 			}
 		}

@@ -4,20 +4,26 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"sync"
 	"time"
 
 	"github.com/chordkv/chord/internal/contract/defaults"
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/node/store"
+	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 )
+
+// errLeaving explains why a server that is handing off its data is not a member.
+var errLeaving = errors.New("the server is leaving the ring and handing off its data")
 
 // stepAsideRoundTrips extends defaults.StepAsideTimeout, for servers that are far apart.
 const stepAsideRoundTrips = 40
 
 // stepAside transfers ownership of the server's key ranges. A range that is not transferred in time fails over after
 // the server has stopped.
-func (m *member) stepAside(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, defaults.StepAsideTimeout+stepAsideRoundTrips*m.reach.LongestRoundTrip())
+func (m *member) stepAside(ctx context.Context, longestRoundTrip time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, defaults.StepAsideTimeout+stepAsideRoundTrips*longestRoundTrip)
 	defer cancel()
 	if err := m.core.StepAside(ctx); err != nil && !errors.Is(err, node.ErrUnreachable) { // unreachable means that it is alone
 		m.log.Warn().Err(err).Msg("stopping before other servers have taken over all key ranges")
@@ -30,7 +36,7 @@ func (m *member) leave(ctx context.Context, how func(context.Context) error) err
 	m.leaving.Lock()
 	defer m.leaving.Unlock()
 	switch {
-	case m.handedOver.Load() || m.stayingOut():
+	case m.standing.handedOver.Load() || m.standing.StayingOut():
 		return nil
 	case !m.core.Ready():
 		return &notMemberError{}
@@ -56,11 +62,11 @@ func (m *member) handOver(ctx context.Context, how func(context.Context) error) 
 	var tasks sync.WaitGroup
 	tasks.Go(func() {
 		for m.live.Sleep(watch, leaveProgress) == nil {
-			m.log.Info().Int64("records", m.data.records.Stats().Records).Stringer("took", time.Since(started).Round(time.Second)).Msg("handing off data")
+			m.log.Info().Int64("records", m.data.Records.Stats().Records).Stringer("took", time.Since(started).Round(time.Second)).Msg("handing off data")
 		}
 	})
-	m.log.Info().Int64("records", m.data.records.Stats().Records).Msg("leaving the ring: handing off data")
-	m.outside(errLeaving)
+	m.log.Info().Int64("records", m.data.Records.Stats().Records).Msg("leaving the ring: handing off data")
+	m.standing.Outside(errLeaving)
 	err := how(ctx)
 	end()
 	tasks.Wait()
@@ -70,49 +76,139 @@ func (m *member) handOver(ctx context.Context, how func(context.Context) error) 
 		}
 		return fmt.Errorf("hand off data: %w", err)
 	}
-	m.handedOver.Store(true)
+	m.standing.handedOver.Store(true)
 	m.log.Info().Stringer("took", time.Since(started).Round(time.Millisecond)).Msg("left the ring")
 	return nil
 }
 
 const leaveProgress = 2 * time.Second
 
-// connectionLost tells the ring to check on a server that may have crashed.
-func (m *member) connectionLost(addr string) {
-	if !m.shuttingDown() {
-		m.core.HearLost(addr)
-		m.upgrade.Hint(addr)
-		m.missed(addr)
+// An in-memory server cannot return with its data, and a server of a peer-to-peer ring may not return. Both
+// hand off their data when they stop, but only if other servers can receive it. Unlike a leave that an operator has
+// requested, this one may fail without an error, because stopping a whole ring must stay quick and succeed.
+
+const (
+	// receiverTimeout is how long a stopping server waits for the status of the other servers.
+	receiverTimeout = 2 * time.Second
+	// receiverInterval is the time between two checks that a server is still there to receive the data.
+	receiverInterval = 250 * time.Millisecond
+)
+
+var errNoReceiver = errors.New("all other servers are stopping, full or unreachable")
+
+// mustLeave reports whether a stop has to hand off the data, and fails otherwise.
+func (c Config) mustLeave() bool { return c.LeaveOnStop && !c.PeerToPeer }
+
+// receiversNeeded returns how many servers must remain for a stop to try a handoff, or 0 if it never tries.
+func (c Config) receiversNeeded() int {
+	switch {
+	case c.mustLeave() || c.StayOnStop:
+		return 0
+	case c.LeaveOnStop:
+		return 1 // the replica sets shrink with the ring, and so keep their quorums
+	case c.Store == StoreMemory:
+		return c.Replicas
+	}
+	return 0
+}
+
+// planHandoff returns some servers that can receive the data of this stopping server, or nil if it should keep its data.
+func (m *member) planHandoff(ctx context.Context, checkNotSoleRelay func(context.Context) error) []string {
+	need := m.cfg.receiversNeeded()
+	if need == 0 || !m.core.Ready() {
+		return nil
+	}
+	if err := checkNotSoleRelay(ctx); err != nil {
+		m.log.Warn().Msgf("stopping without handing off data, because %v; keys are unavailable until it returns", err)
+		return nil
+	}
+	others, stats := m.Others(), m.data.Records.Stats()
+	receivers := m.findReceivers(ctx, others, need, max(stats.MemoryBytes, stats.DiskBytes))
+	if receivers == nil && len(others) > 0 {
+		m.log.Info().Int("needed", need).Msg("stopping without handing off data, because too few other servers remain and have room")
+	}
+	return receivers
+}
+
+// tryHandoff leaves the ring. It gives up when ctx ends, or when no server remains that could receive the data.
+func (m *member) tryHandoff(ctx context.Context, receivers []string) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	defer cancel(nil)
+	watcher.Go(func() {
+		// Bound: ctx ends with the handoff.
+		for receivers != nil {
+			if err := m.live.Sleep(ctx, receiverInterval); err != nil {
+				return
+			}
+			receivers = m.findReceivers(ctx, receivers, 1, 0)
+			if receivers == nil {
+				receivers = m.findReceivers(ctx, m.Others(), 1, 0)
+			}
+		}
+		cancel(errNoReceiver)
+	})
+	err := m.leave(ctx, m.core.Leave)
+	if err != nil {
+		m.log.Warn().Err(err).AnErr("cause", context.Cause(ctx)).Msg("stopping before all data has been handed off")
 	}
 }
 
-// missed stops directing Redis Cluster clients to a server that may have crashed.
-func (m *member) missed(addr string) {
-	if life := m.life.Load(); life != nil {
-		m.directory.Lost(*life, addr)
+// warnOfKeptData tells the user of a stopping peer that the ring may still need its disk. The other peers learn that
+// from its leave notice.
+func (m *member) warnOfKeptData() {
+	if m.cfg.PeerToPeer && m.data.OnDisk() && !m.standing.handedOver.Load() {
+		m.log.Warn().Str("data", m.cfg.Data).Msg("this peer has not handed off its data, and may have the only current copy of some keys; keep its data directory, and start it again")
 	}
 }
 
-// serves reports whether the server at addr responds and is a member of the ring.
-func (m *member) serves(ctx context.Context, addr string) bool {
-	h := m.joiner().Greet(ctx, []string{addr})[0]
-	return h.Err == nil && h.Member
+// findReceivers returns at least need of the servers at addrs, or nil. They are members that are not stopping, and each
+// has room for an equal part of the given bytes. findReceivers does not wait for more responses than that takes.
+func (m *member) findReceivers(ctx context.Context, addrs []string, need int, bytes int64) []string {
+	if len(addrs) < need {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, receiverTimeout)
+	var calls sync.WaitGroup
+	defer calls.Wait()
+	defer cancel()
+	statuses := make(chan *chordv1.StatusResponse, len(addrs))
+	for _, addr := range addrs {
+		calls.Go(func() {
+			resp, _ := m.peers.Observe(ctx, addr, &chordv1.ObserveRequest{After: math.MaxUint64, SamplesAfterMs: math.MaxInt64})
+			statuses <- resp.GetStatus() // nil after an error, which counts as not ready
+		})
+	}
+	var ready []*chordv1.StatusResponse
+	for range addrs {
+		s := <-statuses
+		if !s.GetReady() || s.GetStoreError() != "" {
+			continue
+		}
+		ready = append(ready, s)
+		// Each of the server's key ranges goes to one receiver, which limits how far the data is spread.
+		part := bytes / int64(min(len(ready), m.cfg.VNodes*m.cfg.Replicas))
+		var receivers []string
+		for _, s := range ready {
+			if room(s) >= part {
+				receivers = append(receivers, s.GetAddr())
+			}
+		}
+		if len(receivers) >= need {
+			return receivers
+		}
+	}
+	return nil
 }
 
-// shuttingDown reports whether the server is stopping and need not hand off any data. Its peers may be stopping too,
-// so their silence is not worth reporting.
-func (m *member) shuttingDown() bool {
-	return m.stopping() && (!m.cfg.mustLeave() || m.handedOver.Load())
-}
-
-// hasLeft reports whether a stopping server tells the others not to wait for it. Peers wait for one that has kept its
-// data, which an in-memory peer cannot do.
-func (m *member) hasLeft() bool {
-	return m.handedOver.Load() || m.cfg.PeerToPeer && m.cfg.Store == StoreMemory
-}
-
-// stopping reports whether the server's shutdown has begun.
-func (m *member) stopping() bool {
-	life := m.life.Load()
-	return life != nil && (*life).Err() != nil
+// room returns how many more bytes a server can store.
+func room(s *chordv1.StatusResponse) int64 {
+	switch {
+	case s.GetMemoryLimit() > 0:
+		return s.GetMemoryLimit() - s.GetMemoryBytes()
+	case s.GetFreeBytes() > 0:
+		return s.GetFreeBytes() - store.DefaultPebbleOptions().ReserveBytes
+	}
+	return math.MaxInt64 // the server knows no limit
 }

@@ -64,7 +64,7 @@ func (r *politeRing) stop(from, to int) (handoffs int) {
 	}
 	for i := from; i < to; i++ {
 		r.exits[i]()
-		if r.Ring[i].member.handedOver.Load() {
+		if r.Ring[i].standing.handedOver.Load() {
 			handoffs++
 		}
 	}
@@ -120,18 +120,16 @@ func TestReceiversHaveRoomAndAreNotStopping(t *testing.T) {
 		r := startPoliteRing(t, 4, func(*Config) {})
 		m := r.Ring[0].member
 		for mebibytes, want := range map[int64]int{3 * 62: 3, 3 * 64: 0} {
-			if got := m.findReceivers(t.Context(), m.otherServers(), 3, mebibytes<<20); len(got) != want {
+			if got := m.findReceivers(t.Context(), m.Others(), 3, mebibytes<<20); len(got) != want {
 				t.Errorf("%d MiB: got the receivers %v, want %d", mebibytes, got, want)
 			}
 		}
 		r.Ring[1].server.SetDraining(true)
-		if m.planHandoff(t.Context()) == nil {
+		if m.planHandoff(t.Context(), r.Ring[0].address.CheckNotSoleRelay) == nil {
 			t.Error("a drained server does not count as a receiver")
 		}
-		ended, end := context.WithCancel(t.Context())
-		end()
-		r.Ring[2].member.life.Store(&ended) // the first step of a shutdown
-		if got := m.planHandoff(t.Context()); got != nil {
+		r.Ring[2].standing.beginStop() // the first step of a shutdown
+		if got := m.planHandoff(t.Context(), r.Ring[0].address.CheckNotSoleRelay); got != nil {
 			t.Errorf("got the receivers %v, although one of them is stopping", got)
 		}
 	})

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/host/address"
 	"github.com/chordkv/chord/internal/reach"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/gossip"
@@ -12,41 +13,50 @@ import (
 // newReach returns the table that chooses the route to each peer. The table calls these functions under its lock, so
 // those that take locks of the server run in the background.
 func (p *process) newReach() *reach.Table {
-	m, view := p.member, &gossipView{members: p.gossiper.alive}
+	view := &gossipView{members: func() []gossip.Member { return p.gossiper.alive() }}
+	// A guest needs bridges before it knows the ring's members, because a member in a relay's home may have a private
+	// address. That member finds out only after the guest has joined.
+	joinsAsGuest := func() bool { return p.options.place.Role.IsGuest() && !p.core.Ready() }
 	return reach.New(reach.Ring{
 		// The ring protocol remembers only a few dozen addresses.
 		Member: func(addr string) bool {
-			if m.joinsAsGuest() {
+			if joinsAsGuest() {
 				return true
 			}
-			return slices.Contains(m.core.Known(), addr) || addr != m.local.Addr && view.lists(addr)
+			return slices.Contains(p.core.Known(), addr) || addr != p.local.Addr && view.lists(addr)
 		},
 		Bridges: func(peer string) reach.Candidates {
-			recent := withoutGuests(m.core.Known()) // a guest reaches no server that its relay does not
+			recent := address.WithoutGuests(p.core.Known()) // a guest reaches no server that its relay does not
 			slices.Reverse(recent)
-			if m.joinsAsGuest() {
-				recent = append(recent, withoutGuests(m.relaying.knownSeeds())...)
+			if joinsAsGuest() {
+				recent = append(recent, address.WithoutGuests(p.seeds.Cached())...)
 			}
-			return reach.Around(m.local.Addr, peer, view.positions(), recent)
+			return reach.Around(p.local.Addr, peer, view.positions(), recent)
 		},
-		Lost: func(addr string) { m.live.Go(func() { m.connectionLost(addr) }) },
-		Back: func(addr string) { m.live.Go(func() { m.connectionBack(addr) }) },
+		Lost: func(addr string) { p.live.Go(func() { p.connectionLost(addr) }) },
+		Back: func(addr string) { p.live.Go(func() { p.connectionBack(addr) }) },
 	})
 }
 
-// connectionBack tells the ring that a server can be called again.
-func (m *member) connectionBack(addr string) {
-	if !m.shuttingDown() {
-		m.core.HearBack(addr)
+// connectionLost tells the ring to check on a server that may have crashed.
+func (p *process) connectionLost(addr string) {
+	if !p.standing.shuttingDown() {
+		p.core.HearLost(addr)
+		p.upgrade.Hint(addr)
+		p.missed(addr)
 	}
 }
 
-// alive returns the servers that gossip considers alive, or nil if gossip is not running.
-func (c *gossiper) alive() []gossip.Member {
-	if g := c.running(); g != nil {
-		return g.Members()
+// missed stops directing Redis Cluster clients to a server that may have crashed.
+func (p *process) missed(addr string) {
+	p.directory.Lost(p.standing.life, addr)
+}
+
+// connectionBack tells the ring that a server can be called again.
+func (p *process) connectionBack(addr string) {
+	if !p.standing.shuttingDown() {
+		p.core.HearBack(addr)
 	}
-	return nil
 }
 
 // How long a gossipView reuses its lists. Computing the virtual nodes takes milliseconds in a large ring.

@@ -41,7 +41,7 @@ func leaveJournal(t *testing.T, r Ring, db int, value string, names ...string) {
 		journal.Value, later = text(binary.AppendUvarint(b, later), value), 0
 	}
 	for _, p := range r {
-		if _, err := p.data.records.Apply([]node.Record{journal}); err != nil {
+		if _, err := p.data.Records.Apply([]node.Record{journal}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -178,7 +178,7 @@ func TestScanAfterARestore(t *testing.T) {
 	go func() { done <- r.Run(stop, context.Background()) }()
 	put(t, r[0].Addr(), "key", "v")
 	leaveJournal(t, r, 16, "v", "a", "b", "c")
-	err = r[0].data.backup(t.Context(), backup)
+	err = r[0].data.Backup(backup)
 	end()
 	cfg.Data = filepath.Join(t.TempDir(), "restored")
 	if err := errors.Join(err, <-done, store.Restore(t.Context(), backup, cfg.Data, new(atomic.Int64))); err != nil {
@@ -194,9 +194,9 @@ func TestLocalReadersFinishJournals(t *testing.T) {
 	p := r[0]
 	put(t, p.Addr(), "key", "v")
 	for name, read := range map[string]func(context.Context) error{
-		"the sweep": newPageSweeper(p).sweep,
+		"the sweep": p.newPageSweeper().sweep,
 		"the check of recovered collections": func(ctx context.Context) error {
-			return p.eachHead(ctx, ring.FullArc(), func([]byte) error { return nil })
+			return p.recovery.eachHead(ctx, ring.FullArc(), func([]byte) error { return nil })
 		},
 	} {
 		key := fmt.Appendf(nil, "{%*s}", p.cfg.MaxKeyBytes-2, name)
@@ -205,7 +205,7 @@ func TestLocalReadersFinishJournals(t *testing.T) {
 		if err := read(t.Context()); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
-		if stored, _, err := p.data.records.GetAt(ring.BySlot.Of(key), key); err != nil || !stored.Exists() {
+		if stored, _, err := p.data.Records.GetAt(ring.BySlot.Of(key), key); err != nil || !stored.Exists() {
 			t.Errorf("%s has not completed the journal: %v", name, err)
 		}
 	}
@@ -217,7 +217,7 @@ func TestJournaledKeysAreEvicted(t *testing.T) {
 	r, _ := startEvicting(t, "1=1MiB")
 	awaitBound(t, r, 1)
 	leaveJournal(t, r, 1, strings.Repeat("x", 200<<10), "{t}a", "{t}b", "{t}c", "{t}d", "{t}e", "{t}f")
-	sweeper := newPageSweeper(r[0])
+	sweeper := r[0].newPageSweeper()
 	eventually(t, func() error {
 		err := sweeper.sweep(t.Context())
 		if b, _ := r[0].cache.Bound(1); b.Evicted == 0 || b.Used > b.Bytes {

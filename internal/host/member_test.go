@@ -3,9 +3,11 @@ package host
 import (
 	"context"
 	"errors"
+	"path/filepath"
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/host/address"
 	"github.com/chordkv/chord/internal/testutil/memnet"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
@@ -34,7 +36,7 @@ func twoRings(t *testing.T) (one, other *process) {
 		go func() { done <- p.run(stop, context.Background(), func(context.Context) error { return nil }) }()
 		p.core.SetPlacement(ring.BySlot)
 		if i > 0 {
-			err = p.data.records.SetBirth(2)
+			err = p.data.Records.SetBirth(2)
 		}
 		if err := errors.Join(err, p.member.joiner().Around.SetCluster(rpc.ClusterID{1}, nil), p.core.Create()); err != nil {
 			t.Fatal(err)
@@ -45,6 +47,13 @@ func twoRings(t *testing.T) (one, other *process) {
 		t.Fatal("want one that has all keys to itself, and one that has none")
 	}
 	return rings[0], rings[1]
+}
+
+// setJoin changes --join of a server that is not looking for its ring.
+func (p *process) setJoin(join ...string) {
+	p.member.cfg.Join = join
+	p.member.seeds = address.NewSeeds(join, p.local, p.data.Peers, p.log)
+	p.gossiper.seeds = p.member.seeds
 }
 
 // Two rings become one by gossip alone: it is enough that one introduces itself to the other's gossip, as it does with
@@ -58,7 +67,7 @@ func testGossipReunites(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	other.cfg.Join = []string{one.local.Addr}
+	other.setJoin(one.local.Addr)
 	if err := other.gossiper.join(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -71,4 +80,23 @@ func testGossipReunites(t *testing.T) {
 	if lost := other.gossiper.lost(t.Context(), g, time.Now()); len(lost) != 0 {
 		t.Errorf("%v are lost by gossip, want none", lost)
 	}
+}
+
+// Two rings become one as soon as the source that a process of one asks names a process of the other.
+func TestReuniteByFile(t *testing.T) { memnet.Bubble(t, testReuniteByFile) }
+
+func testReuniteByFile(t *testing.T) {
+	one, other := twoRings(t)
+	members := filepath.Join(t.TempDir(), "members")
+	other.setJoin("file://" + members)
+	write(t, members, one.local.Addr+"\n")
+	other.member.joiner().Remember()
+	eventually(t, func() error {
+		if one.core.Alone() {
+			return errors.New("nobody else keeps any keys")
+		}
+		return nil
+	})
+	put(t, one.local.Addr, "hello", "world") // needs both, by the default quorums
+	wantValue(t, other.local.Addr, "hello", "world")
 }

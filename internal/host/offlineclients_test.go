@@ -77,7 +77,7 @@ func TestOnlyUsersWorkOffline(t *testing.T) {
 		for what, err := range map[string]error{
 			"get":        getErr,
 			"scan":       own.Scan(ctx, ring.FullArc(), node.Cursor{}, rpc.ScanOptions{Only: func([]byte) bool { return false }}, count),
-			"page sweep": (&pageSweeper{process: first.process}).do(ctx, []node.Op{get})[0].Err,
+			"page sweep": first.newPageSweeper().do(ctx, []node.Op{get})[0].Err,
 		} {
 			if !errors.Is(err, node.ErrConsistency) {
 				t.Errorf("the server's own %s: got %v, want no quorum", what, err)

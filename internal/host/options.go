@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 
+	"github.com/chordkv/chord/internal/host/address"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
 	"github.com/chordkv/chord/ring"
@@ -65,16 +66,14 @@ type Options struct {
 	TuneStore func(*store.PebbleOptions)
 	Running   func(kill func(), records *store.Pebble)
 
-	Lab       *Lab            // the Lab that contains the server, if any
-	capacity  *store.Capacity // shared by all in-memory servers of a Ring
-	processes int             // servers that share this program's memory and open files
-	ringStop  context.Context // ends when the whole Ring stops; nil outside a Ring
-	id        ring.ServerID   // for a server that has no ID yet; zero means a random one
-	machine   machineAddrs    // Run replaces nil with the operating system
-	role      role            // set by Run
-	walkTime  time.Duration   // replaces maxWalkTime if it is not zero
+	Lab       *Lab              // the Lab that contains the server, if any
+	capacity  *store.Capacity   // shared by all in-memory servers of a Ring
+	processes int               // servers that share this program's memory and open files
+	ringStop  context.Context   // ends when the whole Ring stops; nil outside a Ring
+	id        ring.ServerID     // for a server that has no ID yet; zero means a random one
+	machine   address.Machine   // Run replaces nil with the operating system
+	place     address.Placement // set by Run
+	walkTime  time.Duration     // replaces maxWalkTime if it is not zero
 
 	clock func(*node.Live) node.Steadier // replaces the machine's clocks if it is not nil
-
-	disconnection *disconnection // set by Run; nil unless the server has started without a network
 }

@@ -23,7 +23,7 @@ func TestSecondEncryptedRing(t *testing.T) {
 			two := one
 			two.Listen, two.Join = "127.0.0.1:7410", []string{one.Listen}
 			first, survivor := w.start(one, 1), w.start(two, 2)
-			first.losses.Add(new(chordv1.ForcedElection))
+			first.losses.Ledger.Add(new(chordv1.ForcedElection))
 			time.Sleep(11 * time.Second)
 			if len(survivor.losses.Open()) != 1 {
 				t.Error("the loss has not reached the other server")

@@ -64,7 +64,7 @@ func longOutage(t *testing.T, cached bool) {
 	}
 	wantReplicas := func(want int) {
 		t.Helper()
-		promises, _ := servers[0].data.records.Deeds() // an in-memory store never fails
+		promises, _ := servers[0].data.Records.Deeds() // an in-memory store never fails
 		for _, p := range promises {
 			if len(p.Group) != want && (want == cfg.Replicas || p.Arc.Contains(ring.BySlot.Of([]byte("{jobs}")))) {
 				t.Errorf("key range %v has %d replicas, want %d", p.Arc, len(p.Group), want)

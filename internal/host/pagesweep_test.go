@@ -64,7 +64,7 @@ func testSweepPages(t *testing.T) {
 	}
 	var sweepers []*pageSweeper
 	for _, server := range r {
-		sweepers = append(sweepers, newPageSweeper(server))
+		sweepers = append(sweepers, server.newPageSweeper())
 	}
 	sweepUntil := func(want int) {
 		t.Helper()
@@ -121,21 +121,21 @@ func testSweepFinishesTransactions(t *testing.T) {
 	for i := range left {
 		left[i].Place, left[i].Version, left[i].Flags = ring.BySlot.Of(left[i].Key), version, redo.JournalFlags
 	}
-	if _, err := p.data.records.Apply(left); err != nil {
+	if _, err := p.data.Records.Apply(left); err != nil {
 		t.Fatal(err)
 	}
-	sweeper := newPageSweeper(p)
+	sweeper := p.newPageSweeper()
 	eventually(t, func() error {
 		if err := sweeper.sweep(t.Context()); err != nil {
 			return err
 		}
-		if r, _, err := p.data.records.GetAt(ring.BySlot.Of(key), key); err != nil || string(r.Value) != "v" {
+		if r, _, err := p.data.Records.GetAt(ring.BySlot.Of(key), key); err != nil || string(r.Value) != "v" {
 			return fmt.Errorf("the store has %q, %v; want v", r.Value, err)
 		}
 		return nil
 	})
 	for _, was := range left {
-		if r, _, err := p.data.records.GetAt(was.Place, was.Key); err != nil || r.Exists() {
+		if r, _, err := p.data.Records.GetAt(was.Place, was.Key); err != nil || r.Exists() {
 			t.Errorf("%q is still in the store: %v", was.Key, err)
 		}
 	}
@@ -143,7 +143,7 @@ func testSweepFinishesTransactions(t *testing.T) {
 
 func TestSweepListsNothingWithoutPages(t *testing.T) {
 	records := doortest.NewMeteredStore()
-	s := pageSweeper{process: &process{data: &data{records: records}}}
+	s := pageSweeper{records: records}
 	for _, n := range []int{500, 5000} {
 		records.Fill(t, 0, n)
 		records.Fill(t, 16, n)

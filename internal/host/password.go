@@ -7,6 +7,7 @@ import (
 	"os"
 	"strings"
 
+	"github.com/chordkv/chord/internal/host/address"
 	"github.com/chordkv/chord/internal/host/frontend"
 	"github.com/chordkv/chord/internal/input/plaintext"
 	"github.com/chordkv/chord/rpc/door"
@@ -68,14 +69,14 @@ func (d *doors) warnOfPassword(at *Door) {
 
 // secure adds TLS to a door's listener where the ring requires it. On loopback, tokens are enough.
 func (d *doors) secure(l net.Listener, at *Door) net.Listener {
-	guard := d.localClient.member.encryption.guard
-	host, _, _ := SplitAddr(at.Addr)
+	guard := d.guard
+	host, _, _ := address.Split(at.Addr)
 	switch {
 	case guard == nil:
 		return l
 	case d.cfg.hasPassword(at.Setting):
 		return frontend.OptionalTLS(l.(*net.TCPListener), guard.Certificates().Server())
-	case IsLoopback(host):
+	case address.IsLoopback(host):
 		return l
 	}
 	return frontend.TLS(l, guard.Certificates().Server())

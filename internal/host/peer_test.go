@@ -41,14 +41,14 @@ type laptop struct {
 	kill    func()    // likewise
 }
 
-func (l *laptop) has(ip netip.Addr) bool {
+func (l *laptop) Has(ip netip.Addr) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.Contains(l.addrs, ip.String())
 }
 
-// first returns the last address, because the order of interfaces says nothing about routes.
-func (l *laptop) first() netip.Addr {
+// First returns the last address, because the order of interfaces says nothing about routes.
+func (l *laptop) First() netip.Addr {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.addrs) == 0 {
@@ -57,7 +57,7 @@ func (l *laptop) first() netip.Addr {
 	return netip.MustParseAddr(l.addrs[len(l.addrs)-1])
 }
 
-func (l *laptop) source(netip.Addr) netip.Addr {
+func (l *laptop) Source(netip.Addr) netip.Addr {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.addrs) == 0 {
@@ -96,7 +96,7 @@ func (l *laptop) start() *laptop {
 	o := Options{Log: zerolog.New(l).Level(zerolog.InfoLevel), machine: l, AsPeer: l.asPeer, TuneStore: smallStore, Ready: func(here *rpc.Here) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.ready = append(l.ready, ipOf(here.Addr).String())
+		l.ready = append(l.ready, hostOf(here.Addr))
 	}}
 	l.follow(&o)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -202,11 +202,12 @@ func TestPeerFollowsItsAddress(t *testing.T) {
 		l.awaitStarts("10.0.0.2", "10.8.0.2")
 	})
 	memnet.Run(t, "listening on all addresses", func(t *testing.T) {
+		const bridgeAddr = "192.168.122.1"
 		l := newLaptop(t, "10.0.0.1")
 		l.cfg.Listen, l.cfg.ChosenListen = ":7400", false
 		l.connect("10.0.0.1", bridgeAddr)
 		l.start().awaitStarts("10.0.0.1")
-		time.Sleep(2 * addressInterval)
+		time.Sleep(4 * time.Second) // two checks of the machine's addresses
 		l.connect("10.0.0.44", bridgeAddr)
 		l.awaitStarts("10.0.0.1", "10.0.0.44")
 	})
@@ -223,7 +224,7 @@ func TestFixedAddressesStay(t *testing.T) {
 	} {
 		cfg := newLaptop(t, "10.0.0.1").cfg
 		change(&cfg)
-		if cfg.roams() {
+		if cfg.addresses().Roams() {
 			t.Errorf("%s: the server follows its machine's address", name)
 		}
 	}

@@ -1,68 +1,14 @@
 package host
 
 import (
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
-	"time"
 
-	"github.com/chordkv/chord/internal/dataformat"
 	"github.com/chordkv/chord/node"
 )
 
 // A new server adopts --peer-to-peer and the node.PeerSettings from its ring. It saves both, because it may later restart
 // while no other server runs. The adopted values only replace defaults, and only the program knows which settings the
 // user has given, so the program applies them: through Options.AsPeer at the first start, and by itself at later ones.
-
-// AdoptedPeerToPeer reports whether the server in a data directory has adopted --peer-to-peer. The program must then
-// configure it as a peer, unless the user has turned the setting off.
-func AdoptedPeerToPeer(dir string) bool {
-	_, err := os.Stat(filepath.Join(dir, dataformat.AdoptedFile))
-	return dir != "" && err == nil // opening the directory reports any other error
-}
-
-// savedPeerSettings is node.PeerSettings in dataformat.PeerSettingsFile. A field that is added later must mean by its zero
-// value that the setting is off, because older files lack it.
-type savedPeerSettings struct {
-	Replicas    int           `json:"replicas"` // 0 if it is not adopted
-	ForgetDead  time.Duration `json:"forget_dead_ns"`
-	WorkOffline bool          `json:"work_offline"`
-}
-
-// AdoptedSettings returns the settings that the peer in a data directory has adopted, or nil if there are none.
-func AdoptedSettings(dir string) (*node.PeerSettings, error) {
-	if dir == "" {
-		return nil, nil
-	}
-	path := filepath.Join(dir, dataformat.PeerSettingsFile)
-	line, err := readChecksummed(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	var saved savedPeerSettings
-	if err := json.Unmarshal(line, &saved); err != nil {
-		return nil, fmt.Errorf("read %s: %w", path, err)
-	}
-	return new(node.PeerSettings(saved)), nil
-}
-
-// checkAdoptedSettings refuses a peer that cannot read its adopted settings. With the defaults instead, it might give up
-// on replicas for which the ring was told to wait.
-func (c Config) checkAdoptedSettings() error {
-	if !c.PeerToPeer {
-		return nil
-	}
-	if _, err := AdoptedSettings(c.Data); err != nil {
-		return fmt.Errorf("%w; you can delete it, and then start the server with the ring's values of --replicas, --forget-dead and --work-offline", err)
-	}
-	return nil
-}
 
 // adoptSettings returns the settings with which a new server joins its ring.
 func (p *process) adoptSettings(chosen *node.ChosenError) (Config, error) {
@@ -88,13 +34,13 @@ func (p *process) adoptSettings(chosen *node.ChosenError) (Config, error) {
 		return p.cfg, nil
 	}
 	if theirs != nil {
-		if err := p.savePeerSettings(*theirs); err != nil {
+		if err := p.data.AdoptSettings(*theirs); err != nil {
 			return cfg, fmt.Errorf("cannot save the ring's settings: %w", err)
 		}
 	}
 	switch {
 	case chosen.PeerToPeer:
-		if err := p.data.keep(dataformat.AdoptedFile, nil); err != nil {
+		if err := p.data.AdoptPeerToPeer(); err != nil {
 			return cfg, fmt.Errorf("cannot save the adoption of --peer-to-peer: %w", err)
 		}
 		if p.options.BecamePeer != nil {
@@ -107,21 +53,4 @@ func (p *process) adoptSettings(chosen *node.ChosenError) (Config, error) {
 			Msg("adopted the ring's settings in place of the defaults")
 	}
 	return cfg, nil
-}
-
-func (p *process) savePeerSettings(s node.PeerSettings) error {
-	line, err := json.Marshal(savedPeerSettings(s))
-	if err != nil {
-		return err
-	}
-	return p.data.keep(dataformat.PeerSettingsFile, withChecksum(line))
-}
-
-// forgetAdoption keeps a setting that the user has turned off from returning at a later start. The other adopted settings
-// can stay, because they apply only to a peer.
-func (p *process) forgetAdoption() error {
-	if p.data.dir == nil || p.cfg.PeerToPeer || !AdoptedPeerToPeer(p.cfg.Data) {
-		return nil
-	}
-	return os.Remove(filepath.Join(p.cfg.Data, dataformat.AdoptedFile))
 }

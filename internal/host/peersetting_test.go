@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/dataformat"
+	"github.com/chordkv/chord/internal/host/datadir"
 	"github.com/chordkv/chord/internal/testutil/memnet"
 	"github.com/chordkv/chord/internal/testutil/spoil"
 	"github.com/chordkv/chord/node"
@@ -49,12 +50,12 @@ func TestSavedPeerSettings(t *testing.T) {
 		p, err := open()
 		mustSucceed(t, err)
 		backup := filepath.Join(t.TempDir(), "backup")
-		mustSucceed(t, p.data.keep(dataformat.AdoptedFile, nil), p.savePeerSettings(want), p.data.backup(t.Context(), backup), p.release())
+		mustSucceed(t, p.data.Keep(dataformat.AdoptedFile, nil), p.data.AdoptSettings(want), p.data.Backup(backup), p.release())
 		restored := filepath.Join(t.TempDir(), "restored")
 		mustSucceed(t, store.Restore(t.Context(), backup, restored, new(atomic.Int64)))
 		for _, dir := range []string{backup, restored} {
-			if got, err := AdoptedSettings(dir); err != nil || got == nil || *got != want || !AdoptedPeerToPeer(dir) {
-				t.Errorf("%s has %+v and %v (peer: %v), want %+v", dir, got, err, AdoptedPeerToPeer(dir), want)
+			if got, err := datadir.AdoptedSettings(dir); err != nil || got == nil || *got != want || !datadir.AdoptedPeerToPeer(dir) {
+				t.Errorf("%s has %+v and %v (peer: %v), want %+v", dir, got, err, datadir.AdoptedPeerToPeer(dir), want)
 			}
 		}
 

@@ -13,12 +13,12 @@ import (
 
 // readiness says whether clients should be sent to the server. With settled, it also says whether the next server may
 // be stopped. /readyz and "chord status --check" both use it.
-func (a *admin) readiness(ctx context.Context, settled bool) telemetry.Readiness {
-	r, isolated := a.assess(ctx)
-	if a.gate.Closed() {
+func (p *process) readiness(ctx context.Context, settled bool) telemetry.Readiness {
+	r, isolated := p.assess(ctx)
+	if p.doors.gate.Closed() {
 		r = r.WithPortsClosed()
 	}
-	if err := a.fence.Err(); err != nil { // not in assess, because the ports stay open to tell clients the reason
+	if err := p.fence.Err(); err != nil { // not in assess, because the ports stay open to tell clients the reason
 		r = r.WithRestore(err)
 	}
 	if !settled {
@@ -26,22 +26,22 @@ func (a *admin) readiness(ctx context.Context, settled bool) telemetry.Readiness
 	}
 	outOfSync := isolated // asking the same servers again would only double the wait
 	if isolated == nil {
-		outOfSync = a.core.CheckReplicas(ctx)
+		outOfSync = p.core.CheckReplicas(ctx)
 	}
-	if waiting := a.forced.offlineStatus().Waiting; outOfSync == nil && waiting > 0 {
+	if waiting := p.replica.OfflineStatus().Waiting; outOfSync == nil && waiting > 0 {
 		outOfSync = fmt.Errorf("offline writes wait for their replay (records: %d)", waiting)
 	}
-	return r.WithSettled(outOfSync, time.Since(a.started), a.core.Alone())
+	return r.WithSettled(outOfSync, time.Since(p.started), p.core.Alone())
 }
 
 // assess says whether the server can serve. isolated is the result of node.Process.CheckQuorum.
-func (a *admin) assess(ctx context.Context) (r telemetry.Readiness, isolated error) {
-	if a.core.Ready() {
-		isolated = a.core.CheckQuorum(ctx)
+func (p *process) assess(ctx context.Context) (r telemetry.Readiness, isolated error) {
+	if p.core.Ready() {
+		isolated = p.core.CheckQuorum(ctx)
 	}
-	status := a.core.Status()
-	status.Ready = status.Ready && a.doorsListen.Load()
-	return telemetry.Assess(status, a.member.whyOutside(), isolated, a.server.Draining()), isolated
+	status := p.core.Status()
+	status.Ready = status.Ready && p.doors.listening.Load()
+	return telemetry.Assess(status, p.member.whyOutside(), isolated, p.server.Draining()), isolated
 }
 
 // newGate returns the gate that applies the server's readiness to its clients, or nil if it has no frontends.
@@ -51,13 +51,13 @@ func (p *process) newGate() *frontend.Gate {
 	}
 	return frontend.NewGate(frontend.GateConfig{
 		Problem: func(ctx context.Context) string {
-			if p.forced.offlineStatus().Active && !p.server.Draining() { // unready for a load balancer, but of use to its own clients
+			if p.replica.OfflineStatus().Active && !p.server.Draining() { // unready for a load balancer, but of use to its own clients
 				return ""
 			}
-			r, _ := p.admin.assess(ctx)
+			r, _ := p.assess(ctx)
 			return r.Problem()
 		},
-		Doubtful: func() bool { return !p.core.Ready() || p.server.Draining() || len(p.member.reach.Links()) > 0 },
+		Doubtful: func() bool { return !p.core.Ready() || p.server.Draining() || len(p.reach.Links()) > 0 },
 		Advertise: func(open bool) {
 			if g := p.gossiper.running(); g != nil {
 				g.AdvertiseListeners(open)
@@ -71,8 +71,8 @@ func (p *process) newGate() *frontend.Gate {
 // logReady says that everything is up.
 func (p *process) logReady() {
 	e := p.log.Info().Str("listen", p.listener.Addr().String()).Str("advertise", p.local.Addr)
-	if p.admin.listener != nil {
-		e = e.Str("admin", "http://"+p.admin.listener.Addr().String()+"/")
+	if p.adminListener != nil {
+		e = e.Str("admin", "http://"+p.adminListener.Addr().String()+"/")
 	}
 	for _, d := range p.doors.all {
 		e = e.Str(d.Setting, d.Addr)
@@ -83,7 +83,7 @@ func (p *process) logReady() {
 	cluster, _ := p.local.Cluster()
 	e = e.Stringer("cluster", cluster).Stringer("process", p.local.Identity).Uint64("incarnation", p.local.Identity.Incarnation).
 		Int("vnodes", p.local.Identity.VNodes).Str("store", p.cfg.Store)
-	if p.data.dir != nil {
+	if p.data.OnDisk() {
 		e = e.Str("data", p.cfg.Data)
 	}
 	e.Msg("ready")

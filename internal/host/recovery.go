@@ -4,10 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"sync/atomic"
+
+	"github.com/rs/zerolog"
 
 	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/contract/arcset"
 	"github.com/chordkv/chord/internal/dataformat/keyspace"
+	"github.com/chordkv/chord/internal/host/returning"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
@@ -16,39 +21,58 @@ import (
 	"github.com/chordkv/chord/rpc"
 )
 
+// recovery does the work of "chord recover".
+type recovery struct {
+	core        *node.Process
+	records     node.Store
+	replica     *returning.Replica
+	localClient *localClient
+	fallbacks   *fallbacks
+	sizes       collection.Sizes
+	life        context.Context // ends when the server begins to stop
+	log         zerolog.Logger
+
+	recoveries atomic.Int32 // running calls of recoverKeys that cover all damaged key ranges
+}
+
+// replicated reports whether the ring places copies of this server's keys on other servers. It does not consult the
+// stored replica sets, because a corrupt table can hide those.
+// It also reports true while an operator gives up the damaged key ranges.
+func (v *recovery) replicated() bool {
+	return v.recoveries.Load() > 0 || slices.ContainsFunc(v.core.Status().Nodes, func(n node.NodeStatus) bool { return len(n.Group) > 1 })
+}
+
 // recoverKeys implements AdminService.Recover. It forces unavailable keys back into service, and then verifies the
 // large collections among them. A corrupt one is rolled back to a snapshot in which it is intact, if there is such a
 // snapshot.
-func (p *process) recoverKeys(ctx context.Context, within ring.Arc) (_ *chordv1.RecoverResponse, err error) {
+func (v *recovery) recoverKeys(ctx context.Context, within ring.Arc) (_ *chordv1.RecoverResponse, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	if life := p.member.life.Load(); life != nil {
-		defer context.AfterFunc(*life, cancel)() // the server cannot stop while its snapshots are in use
-	}
-	if core := p.core.Internal(contract.InModule{}); len(core.Stranded()) > 0 {
+	defer context.AfterFunc(v.life, cancel)() // the server cannot stop while its snapshots are in use
+	if core := v.core.Internal(contract.InModule{}); len(core.Stranded()) > 0 {
 		if err := core.Resume(ctx); err != nil {
 			return nil, err
 		}
-		if len(unavailableRanges(p.core.Status())) == 0 { // the server is a quorum by itself
+		if len(unavailableRanges(v.core.Status())) == 0 { // the server is a quorum by itself
 			return new(chordv1.RecoverResponse), nil
 		}
 	}
 	response := new(chordv1.RecoverResponse)
-	p.fallbacks.with(func(snapshots []*store.Snapshot) {
-		emptiedBefore, olderBefore := p.forced.shares()
-		p.forced.takeSalvaged()
-		if lost := p.data.records.Lost(); len(lost) > 0 && len(arcset.Without(lost, within)) == 0 {
-			p.recoveries.Add(1)
-			defer p.recoveries.Add(-1)
+	v.fallbacks.with(func(snapshots []*store.Snapshot) {
+		emptiedBefore, olderBefore := v.replica.Shares()
+		v.replica.TakeSalvaged()
+		if lost := v.records.Lost(); len(lost) > 0 && len(arcset.Without(lost, within)) == 0 {
+			v.recoveries.Add(1)
+			defer v.recoveries.Add(-1)
 		}
-		if err = p.core.Recover(ctx, within); errors.Is(err, node.ErrInvalid) {
+		if err = v.core.Recover(ctx, within); errors.Is(err, node.ErrInvalid) {
 			return
 		}
-		emptied, older := p.forced.shares()
+		emptied, older := v.replica.Shares()
 		response.EmptyShare, response.OlderShare = emptied-emptiedBefore, older-olderBefore
-		response.SalvagedShare = p.forced.takeSalvaged()
+		response.SalvagedShare = v.replica.TakeSalvaged()
 		// Some key ranges may have been recovered in spite of an error.
-		if failed := p.mendCollections(ctx, within, snapshots, response); failed != nil && err == nil {
+		if failed := v.mendCollections(ctx, within, snapshots, response); failed != nil && err == nil {
 			err = fmt.Errorf(`the keys are available again, but some large Redis collections could not be checked for corruption (run "chord doctor --collections" to check them): %w`, failed)
 		}
 	})
@@ -66,17 +90,15 @@ func unavailableRanges(s node.Status) (arcs []ring.Arc) {
 }
 
 // mendCollections verifies the large collections that this server owns in arc, and adds the corrupt ones to response.
-func (p *process) mendCollections(ctx context.Context, arc ring.Arc, snapshots []*store.Snapshot, response *chordv1.RecoverResponse) error {
-	c, err := p.localClient.client()
+func (v *recovery) mendCollections(ctx context.Context, arc ring.Arc, snapshots []*store.Snapshot, response *chordv1.RecoverResponse) error {
+	c, err := v.localClient.client()
 	if err != nil {
 		return err
 	}
 	defer c.Close()
 	live := func(ops []node.Op) []node.Answer { return rpc.DoAll(ctx, c.Do, ops) }
-	sizes := collection.SizesFor(p.cfg.MaxValueBytes)
-	sizes.Upgrade = p.upgrade
-	return p.eachHead(ctx, arc, func(key []byte) error {
-		_, err := p.core.Serve(ctx, node.Op{Kind: node.OpGet, Key: key, Bare: true})
+	return v.eachHead(ctx, arc, func(key []byte) error {
+		_, err := v.core.Serve(ctx, node.Op{Kind: node.OpGet, Key: key, Bare: true})
 		if errors.Is(err, node.ErrNotOwner) || errors.As(err, new(*node.ClosedError)) {
 			return nil // the key belongs to another server, or is still unavailable
 		}
@@ -88,33 +110,33 @@ func (p *process) mendCollections(ctx context.Context, arc ring.Arc, snapshots [
 			return err
 		}
 		for _, snapshot := range snapshots {
-			if err = collection.RollBack(live, readFrom(snapshot, p.core.Placement()), key, head, sizes); err == nil {
-				p.log.Warn().Bytes("key", key).Msg("restored a corrupt Redis collection from a snapshot taken before this server missed some writes; later changes to the collection are lost")
+			if err = collection.RollBack(live, readFrom(snapshot, v.core.Placement()), key, head, v.sizes); err == nil {
+				v.log.Warn().Bytes("key", key).Msg("restored a corrupt Redis collection from a snapshot taken before this server missed some writes; later changes to the collection are lost")
 				response.RolledBack = append(response.RolledBack, key)
 				return nil
 			}
 		}
-		p.log.Error().Bytes("key", key).Err(err).Msg("a recovered collection is corrupt; delete it or import it again")
+		v.log.Error().Bytes("key", key).Err(err).Msg("a recovered collection is corrupt; delete it or import it again")
 		response.Corrupt = append(response.Corrupt, key)
 		return nil
 	})
 }
 
 // eachHead calls fn with the key of each large collection that the local store has in arc.
-func (p *process) eachHead(ctx context.Context, arc ring.Arc, fn func(key []byte) error) error {
+func (v *recovery) eachHead(ctx context.Context, arc ring.Arc, fn func(key []byte) error) error {
 	// A collection may exist only in a journal, which a read of its hash tag completes. The read fails if the tag belongs
 	// to another server or is still unavailable, and its collections then cannot be verified here anyway.
-	err := p.eachEntry(ctx, arc, func(e node.Entry) error {
+	err := v.eachEntry(ctx, arc, func(e node.Entry) error {
 		if node.IsJournal(e.Key) && !e.Tombstone {
-			_, _ = p.core.Serve(ctx, node.Op{Kind: node.OpGet, Key: keyspace.TagOfJournal(e.Key), Bare: true, Peek: true})
+			_, _ = v.core.Serve(ctx, node.Op{Kind: node.OpGet, Key: keyspace.TagOfJournal(e.Key), Bare: true, Peek: true})
 		}
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	return p.eachEntry(ctx, arc, func(e node.Entry) error {
-		r, _, err := p.data.records.GetAt(e.Place, e.Key)
+	return v.eachEntry(ctx, arc, func(e node.Entry) error {
+		r, _, err := v.records.GetAt(e.Place, e.Key)
 		if _, head := r.Pages(); err != nil || !head {
 			return err
 		}
@@ -123,10 +145,10 @@ func (p *process) eachHead(ctx context.Context, arc ring.Arc, fn func(key []byte
 }
 
 // eachEntry calls fn for each record that the local store has in arc.
-func (p *process) eachEntry(ctx context.Context, arc ring.Arc, fn func(node.Entry) error) error {
+func (v *recovery) eachEntry(ctx context.Context, arc ring.Arc, fn func(node.Entry) error) error {
 	const page = 1024
 	for from := (node.Cursor{}); ctx.Err() == nil; {
-		entries, err := p.data.records.List(arc, from, page)
+		entries, err := v.records.List(arc, from, page)
 		if err != nil {
 			return err
 		}

@@ -67,7 +67,7 @@ func (l *listPeers) update(p *patient, storeHead bool, change func(*collection.C
 // pages returns the list's pages in the store of a peer.
 func (l *listPeers) pages(p *patient) (set collection.PageSet) {
 	l.t.Helper()
-	sets, _, _, err := newPageSweeper(p.process).list(l.t.Context(), ring.FullArc(), node.Cursor{})
+	sets, _, _, err := p.process.newPageSweeper().list(l.t.Context(), ring.FullArc(), node.Cursor{})
 	if err != nil {
 		l.t.Fatal(err)
 	}
@@ -75,7 +75,7 @@ func (l *listPeers) pages(p *patient) (set collection.PageSet) {
 		set.Prefix = all.Prefix
 		for _, id := range all.IDs {
 			key := binary.BigEndian.AppendUint64([]byte(all.Prefix), id)
-			if r, _, _ := p.data.records.GetAt(p.core.Placement().Of(key), key); r.Exists() {
+			if r, _, _ := p.data.Records.GetAt(p.core.Placement().Of(key), key); r.Exists() {
 				set.IDs = append(set.IDs, id)
 			}
 		}
@@ -108,7 +108,7 @@ func TestSweepStaysOnItsSide(t *testing.T) {
 		// The sweep asks about the pages of the unfinished update after its last read.
 		merge, merged := sync.OnceFunc(func() { partition(false) }), false
 		set := l.pages(loser)
-		_ = newPageSweeper(loser.process).sweepSet(t.Context(), &set, 0, cleanSet{}, func(node.Version) bool {
+		_ = loser.process.newPageSweeper().sweepSet(t.Context(), &set, 0, cleanSet{}, func(node.Version) bool {
 			merge()
 			merged = true
 			return false

@@ -33,7 +33,7 @@ func TestHarmlessReturn(t *testing.T) {
 		if open := len(first.losses.Open()) + len(second.losses.Open()); open > 0 {
 			t.Errorf("%d losses are still reported", open)
 		}
-		if s := second.forced.keeper.Status(); s != (setaside.Status{}) {
+		if s := second.replica.Keeper().Status(); s != (setaside.Status{}) {
 			t.Errorf("the second peer still has records set aside: %+v", s)
 		}
 		wantValue(t, two.Listen, "k", "new")

@@ -68,7 +68,7 @@ func TestRestoreNoticesLostRecord(t *testing.T) {
 			lost := records[0].Entry()
 			lost.Place = p.core.Placement().Of(lost.Key)
 			to := afterLoad(ringAt(t, p.Addr()), len(records), func() {
-				if n, err := p.data.records.Drop([]node.Entry{lost}); n != 1 || err != nil {
+				if n, err := p.data.Records.Drop([]node.Entry{lost}); n != 1 || err != nil {
 					t.Errorf("dropped %d records: %v", n, err)
 				}
 				time.Sleep(20 * time.Second)

@@ -70,7 +70,7 @@ func (r *rollingRing) awaitHealth() {
 	eventually(r.t, func() error {
 		time.Sleep(time.Second)
 		for _, p := range r.servers {
-			if state := p.admin.readiness(r.t.Context(), true); !state.OK() {
+			if state := p.readiness(r.t.Context(), true); !state.OK() {
 				return fmt.Errorf("%s: %+v", p.Addr(), state)
 			}
 		}

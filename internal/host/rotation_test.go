@@ -131,7 +131,7 @@ func (r *restarted) start() {
 func (r *restarted) settle() {
 	r.t.Helper()
 	eventually(r.t, func() error {
-		if now := r.p.admin.readiness(r.t.Context(), true); !now.OK() {
+		if now := r.p.readiness(r.t.Context(), true); !now.OK() {
 			return fmt.Errorf("not settled: %v", now)
 		}
 		return nil

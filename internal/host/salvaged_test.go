@@ -38,7 +38,7 @@ func TestSalvagedRecordsSurviveRecovery(t *testing.T) {
 		memnet.Run(t, fmt.Sprint(salvaged), func(t *testing.T) {
 			w := startWard(t, 3, func(cfg *Config) { cfg.Store, cfg.Data, cfg.MaxMemory = StorePebble, t.TempDir(), 0 })
 			eventually(t, func() error { // the first server has no --join, so it finds the third only by a saved address
-				if peers := w.servers[0].data.peers(); len(peers) < 2 {
+				if peers := w.servers[0].data.Peers(); len(peers) < 2 {
 					return fmt.Errorf("the first server has saved only the peers %v", peers)
 				}
 				return nil
@@ -55,14 +55,14 @@ func TestSalvagedRecordsSurviveRecovery(t *testing.T) {
 			time.Sleep(30 * time.Second) // the outdated server resumes the ring, and the others join it
 			for _, p := range running {
 				if len(unavailableRanges(p.core.Status())) > 0 {
-					_, err := p.recoverKeys(t.Context(), ring.FullArc())
+					_, err := p.recovery.recoverKeys(t.Context(), ring.FullArc())
 					mustSucceed(t, err)
 				}
 			}
 			put(t, running[0].cfg.Listen, "missed", "the ring is available")
 			for _, p := range running[1:] {
 				key := []byte("missed")
-				if r, err := p.data.aside.Get(p.core.Placement().Of(key), key); err != nil || string(r.Value) != "value" {
+				if r, err := p.data.Aside.Get(p.core.Placement().Of(key), key); err != nil || string(r.Value) != "value" {
 					t.Errorf("%s has set %q aside (error: %v), want the salvaged value", p.cfg.Listen, r.Value, err)
 				}
 			}

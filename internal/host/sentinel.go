@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/chordkv/chord/internal/host/address"
 	"github.com/chordkv/chord/internal/host/frontend"
 	"github.com/chordkv/chord/internal/host/sentinel"
 	"github.com/chordkv/chord/rpc/door"
@@ -36,10 +37,10 @@ func (c Config) validateSentinel() error {
 	if !enabled(c.RespSingle) {
 		bad("resp-sentinel: requires --resp-single, because Sentinel directs its clients to that port; add --resp-single :6479")
 	}
-	sentinelHost, _, err := SplitAddr(c.RespSentinel) // validateDoors reports invalid addresses
-	remoteClients := err == nil && !IsLoopback(sentinelHost) && c.RespAdvertise == ""
-	for _, a := range []address{{frontend.RespSingle, c.RespSingle}, {frontend.RespReplica, c.RespReplica}} {
-		if host, _, _ := SplitAddr(a.addr); remoteClients && enabled(a.addr) && IsLoopback(host) {
+	sentinelHost, _, err := address.Split(c.RespSentinel) // validateDoors reports invalid addresses
+	remoteClients := err == nil && !address.IsLoopback(sentinelHost) && c.RespAdvertise == ""
+	for _, a := range []endpoint{{frontend.RespSingle, c.RespSingle}, {frontend.RespReplica, c.RespReplica}} {
+		if host, _, _ := address.Split(a.addr); remoteClients && enabled(a.addr) && address.IsLoopback(host) {
 			bad("resp-sentinel: %s is reachable from other machines, but would direct its clients to --%s %s, which is not; use the same host for both",
 				c.RespSentinel, a.setting, a.addr)
 		}

@@ -8,12 +8,13 @@ import (
 	"testing"
 
 	"github.com/chordkv/chord/internal/base/network"
+	"github.com/chordkv/chord/internal/host/address"
 	"github.com/chordkv/chord/internal/testutil/memnet"
 	"github.com/chordkv/chord/internal/testutil/testtier"
 )
 
 func withSentinel(cfg *Config) {
-	cfg.RespSingle, cfg.RespSentinel = ShiftPort(cfg.Listen, 4), ShiftPort(cfg.Listen, 5)
+	cfg.RespSingle, cfg.RespSentinel = address.ShiftPort(cfg.Listen, 4), address.ShiftPort(cfg.Listen, 5)
 }
 
 // askRedis sends one command on a new connection. It returns "" if the port is closed.
@@ -133,9 +134,9 @@ func TestRolesFollowTheRing(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		w := startWard(t, 4, func(cfg *Config) {
 			withSentinel(cfg)
-			cfg.RespReplica = ShiftPort(cfg.Listen, 6)
+			cfg.RespReplica = address.ShiftPort(cfg.Listen, 6)
 			for _, addr := range []string{cfg.RespSingle, cfg.RespSentinel, cfg.RespReplica} {
-				_, port, _ := SplitAddr(addr)
+				_, port, _ := address.Split(addr)
 				cfg.RespAdvertisePorts = append(cfg.RespAdvertisePorts, fmt.Sprintf("%d=3%d", port, port))
 			}
 		})

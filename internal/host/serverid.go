@@ -4,9 +4,9 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"fmt"
 	"time"
 
+	"github.com/chordkv/chord/internal/host/address"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 )
@@ -52,52 +52,39 @@ func founderIDs(cfgs []Config, o Options) []ring.ServerID {
 	return ids
 }
 
-// nextID returns the final ID for a server that is added to the Lab. The caller must hold the lock.
-func (l *Lab) nextID() ring.ServerID {
-	if l.options.RandomIDs {
-		return randomID()
-	}
-	var nodes []ring.Ref
-	for _, s := range l.members {
-		if s != nil && !s.killed {
-			nodes = append(nodes, s.core.Nodes()...)
-		}
-	}
-	cfg := l.settings(0)
-	return cfg.layout(nodes).Join(cfg.newServer()).ID
-}
-
 // adopt replaces a server that has a provisional ID with one that has the chosen ID. The new server takes over the
 // listeners, the store and the secrets, so its ports stay open. Open connections are closed, because a connection of an
-// encrypted ring is bound to the certificate that names the old ID. If adopt fails, it releases everything.
-func (p *process) adopt(ctx context.Context, chosen *node.ChosenError) (*process, error) {
+// encrypted ring is bound to the certificate that names the old ID. given holds the settings before Config.at. If adopt
+// fails, it releases everything.
+func (p *process) adopt(ctx context.Context, chosen *node.ChosenError, given Config) (*process, error) {
 	cfg, err := p.adoptSettings(chosen) // before the ID is saved, because a server with a final ID adopts nothing
+	if err == nil {
+		err = p.data.SetServerID(chosen.ID)
+	}
 	if err != nil {
 		return nil, errors.Join(err, p.release())
 	}
-	if p.data.dir != nil {
-		if err := p.data.dir.SetServerID(chosen.ID); err != nil {
-			return nil, errors.Join(fmt.Errorf("cannot save the server ID: %w", err), p.release())
-		}
-	}
-	identity := p.local.Identity
-	identity.Process = chosen.ID
 	if chosen.Err != nil {
-		p.log.Warn().Err(chosen.Err).Stringer("id", identity).
+		p.log.Warn().Err(chosen.Err).Stringer("id", p.data.Identity).
 			Msg("could not list the ring's virtual nodes, so this server takes random positions; its share of the keys may be uneven")
 	} else {
-		p.log.Debug().Stringer("id", identity).Int("servers", chosen.Servers+1).Msg("chose a server ID that keeps the ring even")
+		p.log.Debug().Stringer("id", p.data.Identity).Int("servers", chosen.Servers+1).Msg("chose a server ID that keeps the ring even")
 	}
-
-	next := newProcess(cfg, p.options)
-	next.started = p.started
-	p.data.user.Store(next.env)
-	next.listener, next.admin.listener = handOver(p.listener), handOver(p.admin.listener)
+	o := p.options
+	o.place.Roams = cfg.withAddressesOf(given).addresses().Roams() // as a server does that has become a peer
+	bound := ports{handOver(p.listener), handOver(p.adminListener), p.gossipListener}
 	p.halt()
-	*next.data, next.gossiper.listener = *p.data, p.gossiper.listener
-	next.encryption.keys, next.encryption.kept, next.encryption.founded = p.encryption.keys, p.encryption.kept, p.encryption.founded
-	if err := next.start(ctx, identity); err != nil {
-		return nil, errors.Join(err, next.release())
+	return newProcess(ctx, cfg, o, bound, p.data, p.encryption.ringSecrets, p.started)
+}
+
+// prepareRole runs before a restart in another role. A guest's name follows from the seed of its ID, and other joiners wait
+// for it under that name. A provisional ID from an earlier run of the program may be a copy, and would get another seed
+// with the final ID, so a future guest replaces it now; see node.Joiner.FreshID.
+func (p *process) prepareRole(to address.Role) error {
+	_, belongs := p.local.Cluster()
+	id, fresh := ring.ServerID(p.local.Identity.Process), p.options.id.Seed()
+	if !to.IsGuest() || belongs || p.standing.legacy != nil || !id.Provisional() || id == fresh {
+		return nil
 	}
-	return next, nil
+	return p.data.SetServerID(fresh)
 }

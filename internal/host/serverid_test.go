@@ -224,7 +224,7 @@ func TestJoinerSkipsAnEarlierJoiner(t *testing.T) {
 			}
 			began := time.Now()
 			var chosen *node.ChosenError
-			if err := start().member.enter(t.Context()); !errors.As(err, &chosen) {
+			if err := start().enter(t.Context()); !errors.As(err, &chosen) {
 				t.Fatalf("got %v, want a chosen ID", err)
 			}
 			if took := time.Since(began); took > limit || (chosen.Err != nil) != (fault == "hang") {
@@ -325,7 +325,7 @@ func testEncryptedFoundersChoose(t *testing.T) {
 func TestRelayKeepsThePort(t *testing.T) { memnet.Bubble(t, testRelayKeepsThePort) }
 
 func testRelayKeepsThePort(t *testing.T) {
-	first := newRelay(listenAnywhere(t))
+	first := newHandover(listenAnywhere(t))
 	next := handOver(first)
 	if err := first.Close(); err != nil {
 		t.Fatal(err)
@@ -346,7 +346,7 @@ func testRelayKeepsThePort(t *testing.T) {
 	if err := next.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := next.(*relay).Listener.Accept(); !errors.Is(err, net.ErrClosed) {
+	if _, err := next.(*handover).Listener.Accept(); !errors.Is(err, net.ErrClosed) {
 		t.Errorf("the port is still open: %v", err)
 	}
 }

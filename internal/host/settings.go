@@ -11,26 +11,26 @@ import (
 )
 
 // sharedSettings returns the server's values of doctor.SharedSettings. Equivalent settings have equal values.
-func (e *env) sharedSettings() map[string]string {
-	write, read := e.local.Config.Quorums()
-	sizes := e.upgrade.Limits().Shared(e.upgrade.Step())
+func (p *process) sharedSettings() map[string]string {
+	write, read := p.local.Config.Quorums()
+	sizes := p.upgrade.Limits().Shared(p.upgrade.Step())
 	values := doctor.BasicSettings(&doctor.Process{
-		Replicas: e.cfg.Replicas, WriteQuorum: write, ReadQuorum: read,
-		MaxKeyBytes: sizes.Key, MaxValueBytes: sizes.Value, Evict: e.local.Evict, Store: e.cfg.Store,
+		Replicas: p.cfg.Replicas, WriteQuorum: write, ReadQuorum: read,
+		MaxKeyBytes: sizes.Key, MaxValueBytes: sizes.Value, Evict: p.local.Evict, Store: p.cfg.Store,
 	})
-	values["peer-to-peer"] = fmt.Sprint(e.cfg.PeerToPeer)
-	if e.cfg.PeerToPeer && e.cfg.Store != StoreMemory {
-		values["work-offline"] = fmt.Sprint(e.cfg.WorkOffline)
+	values["peer-to-peer"] = fmt.Sprint(p.cfg.PeerToPeer)
+	if p.cfg.PeerToPeer && p.cfg.Store != StoreMemory {
+		values["work-offline"] = fmt.Sprint(p.cfg.WorkOffline)
 	}
-	values["forget-dead"] = e.cfg.ForgetDead.String()
-	values["tombstone-grace"] = e.cfg.TombstoneGrace.String()
-	values["memcached-db"] = fmt.Sprint(e.cfg.MemcachedDB)
-	values["resp-sentinel-name"] = e.cfg.masterNames()
-	if e.cfg.Store != StoreMemory {
-		values["sync"] = e.cfg.Sync
+	values["forget-dead"] = p.cfg.ForgetDead.String()
+	values["tombstone-grace"] = p.cfg.TombstoneGrace.String()
+	values["memcached-db"] = fmt.Sprint(p.cfg.MemcachedDB)
+	values["resp-sentinel-name"] = p.cfg.masterNames()
+	if p.cfg.Store != StoreMemory {
+		values["sync"] = p.cfg.Sync
 	}
-	if e.cfg.Gossip != Off {
-		values["gossip-pace"] = e.cfg.GossipPace.String()
+	if p.cfg.Gossip != Off {
+		values["gossip-pace"] = p.cfg.GossipPace.String()
 	}
 	return values
 }

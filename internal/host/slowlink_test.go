@@ -109,14 +109,14 @@ func TestSlowNetworkRepairs(t *testing.T) {
 				r = Ring{r[1], r[0]}
 			}
 			key := []byte("{t}")
-			record, _, _ := owner.data.records.GetAt(ring.BySlot.Of(key), key)
+			record, _, _ := owner.data.Records.GetAt(ring.BySlot.Of(key), key)
 			record.Value = value
 			record.Version.Time++
-			if _, err := r[0].data.records.Apply([]node.Record{record}); err != nil {
+			if _, err := r[0].data.Records.Apply([]node.Record{record}); err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(5 * time.Minute)
-			if got, _, err := r[1].data.records.GetAt(ring.BySlot.Of(key), key); !bytes.Equal(got.Value, value) {
+			if got, _, err := r[1].data.Records.GetAt(ring.BySlot.Of(key), key); !bytes.Equal(got.Value, value) {
 				t.Errorf("got %d bytes and %v", len(got.Value), err)
 			}
 		})

@@ -96,10 +96,10 @@ func TestThinLinksCarryValuesOnce(t *testing.T) {
 			return err
 		}},
 		"repair": {2, func(_ *testing.T, owner, _ *process) error {
-			record, _, _ := owner.data.records.GetAt(ring.BySlot.Of(key), key)
+			record, _, _ := owner.data.Records.GetAt(ring.BySlot.Of(key), key)
 			record.Value = value
 			record.Version.Time++
-			_, err := owner.data.records.Apply([]node.Record{record})
+			_, err := owner.data.Records.Apply([]node.Record{record})
 			time.Sleep(5 * time.Minute)
 			return err
 		}},
@@ -152,7 +152,7 @@ func TestThinLinkFailsOver(t *testing.T) {
 			}
 		}
 		time.Sleep(2 * time.Second)
-		if route := other.member.reach.Route(owner.Addr()); route.State.Usable() {
+		if route := other.reach.Route(owner.Addr()); route.State.Usable() {
 			t.Errorf("after two seconds, the route to the owner is %v", route)
 		}
 		if err := <-done; err != nil {

@@ -2,22 +2,19 @@ package host
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
-	"io/fs"
-	"os"
-	"path/filepath"
+	"fmt"
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/dataformat"
+	"github.com/chordkv/chord/internal/dataformat/redo"
+	"github.com/chordkv/chord/internal/host/telemetry"
 	"github.com/chordkv/chord/internal/host/upgrade"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 )
 
 const (
-	// upgradeName is the file in the data directory that holds the upgrade.State.
-	upgradeName = "upgrade.json"
 	// upgradeWait limits how long the first check of the other servers' releases may delay the frontends.
 	upgradeWait = time.Second
 	// smallRing is the number of peers up to which every server surveys the ring itself.
@@ -26,28 +23,9 @@ const (
 
 // upgradeRing implements upgrade.Ring.
 type upgradeRing struct {
-	*process
-	waiting bool // the log says that another server is old
-}
-
-// newUpgradeTracker returns a tracker that continues where the server's previous run ended.
-func (p *process) newUpgradeTracker() *upgrade.Tracker {
-	var state upgrade.State
-	if p.data.dir != nil {
-		text, err := os.ReadFile(filepath.Join(p.cfg.Data, upgradeName))
-		if err == nil {
-			err = json.Unmarshal(text, &state)
-		}
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			state = upgrade.State{}
-			p.log.Warn().Err(err).Str("file", upgradeName).Msg("cannot read whether all servers are upgraded; asking the other servers instead")
-		}
-	}
-	tracker := upgrade.New(&upgradeRing{process: p}, state, p.data.formatStep())
-	if p.cfg.HoldDataFormat != 0 {
-		tracker.HoldUpgrade()
-	}
-	return tracker
+	p        *process
+	throttle telemetry.Throttle
+	waiting  bool // the log says that another server is old
 }
 
 // watchReleases makes the tracker check each server that becomes a ring neighbor.
@@ -74,67 +52,67 @@ func (p *process) checkUpgrade(ctx context.Context) {
 }
 
 func (r *upgradeRing) Greet(ctx context.Context, addrs []string) []node.Greeting {
-	return r.member.joiner().Greet(ctx, addrs)
+	return r.p.member.Greet(ctx, addrs)
 }
 
-func (r *upgradeRing) Known() []string { return r.core.Known() }
+func (r *upgradeRing) Known() []string { return r.p.core.Known() }
 
 // Surveys chooses the owner of position 0 in a large ring.
 func (r *upgradeRing) Surveys() bool {
-	return len(r.Known()) <= smallRing || slices.ContainsFunc(r.core.Nodes(), func(n ring.Ref) bool {
-		view, err := r.core.Neighbors(n.ID)
+	return len(r.Known()) <= smallRing || slices.ContainsFunc(r.p.core.Nodes(), func(n ring.Ref) bool {
+		view, err := r.p.core.Neighbors(n.ID)
 		return err == nil && view.Arc().Contains(ring.ID{})
 	})
-}
-
-func (r *upgradeRing) Members(ctx context.Context) (addrs []string, err error) {
-	if !r.core.Ready() { // the server would find only itself
-		return nil, node.ErrNotReady
-	}
-	c, err := r.localClient.client()
-	if err != nil {
-		return nil, err
-	}
-	defer c.Close()
-	nodes, err := c.Ring(ctx, nil)
-	if err != nil {
-		return nil, err
-	}
-	for _, n := range nodes {
-		addrs = append(addrs, n.Node.Addr)
-	}
-	// The ring drops a server as soon as it is down, but replica sets wait for it.
-	promises, err := r.data.records.Deeds()
-	if err != nil {
-		return nil, err
-	}
-	self := r.core.Nodes()[0].ID
-	isSelf := func(m node.Member) bool { return m.Process == self }
-	for _, d := range promises {
-		for _, m := range d.Group {
-			if !isSelf(m) && slices.ContainsFunc(d.Group, isSelf) {
-				addrs = append(addrs, m.Addr)
-			}
-		}
-	}
-	slices.Sort(addrs)
-	return slices.DeleteFunc(slices.Compact(addrs), func(addr string) bool { return addr == r.local.Addr }), nil
 }
 
 func (r *upgradeRing) Changed(state upgrade.State) {
 	switch waiting := len(state.Old) > 0; {
 	case waiting && !r.waiting:
 		r.waiting = true
-		r.log.Info().Str("peer", state.Old[0].Addr).Msg("another server runs an older build; Redis commands run on the server that receives them until all servers are upgraded")
-	case state.Complete && (r.waiting || r.local.Identity.Incarnation > 1): // a new server has nothing to upgrade
+		r.p.log.Info().Str("peer", state.Old[0].Addr).Msg("another server runs an older build; Redis commands run on the server that receives them until all servers are upgraded")
+	case state.Complete && (r.waiting || r.p.local.Identity.Incarnation > 1): // a new server has nothing to upgrade
 		r.waiting = false
-		r.log.Info().Msg("all servers are upgraded; Redis commands now run at the owner of their keys")
+		r.p.log.Info().Msg("all servers are upgraded; Redis commands now run at the owner of their keys")
 	}
-	text, err := json.Marshal(state)
-	if err == nil {
-		err = r.data.keep(upgradeName, append(text, '\n'))
+	r.p.data.SaveUpgradeState(state)
+}
+
+func (r *upgradeRing) Stepped(step dataformat.Step) error {
+	if err := r.p.data.SaveFormatStep(step); err != nil {
+		r.throttle.Do("format", func() { r.p.log.Error().Err(err).Msg("cannot save the ring's data format") })
+		return fmt.Errorf("save the ring's data format: %w", err)
 	}
-	if err != nil {
-		r.log.Warn().Err(err).Msg("cannot save whether all servers are upgraded")
+	stage := step.Stage()
+	switch {
+	case step.Format() > r.p.upgrade.Format() && r.p.local.Identity.Incarnation > 1: // a new server has nothing to upgrade
+		r.p.log.Info().Msgf("the ring now uses data format %d, and refuses servers that cannot read it", step.Format())
+	case stage == dataformat.Held:
+		r.p.log.Info().Msgf(`the ring is held at data format %d, and admits older servers; "chord data-format %d" undoes that`, step.Format(), dataformat.Current)
+	default:
+		r.p.log.Debug().Stringer("stage", stage).Msg("the ring is switching its data format")
 	}
+	return nil
+}
+
+func (r *upgradeRing) Limits() dataformat.Limits { return r.p.cfg.limits(r.p.budget) }
+
+func (r *upgradeRing) Members(ctx context.Context) ([]string, error) { return r.p.member.Members(ctx) }
+
+func (r *upgradeRing) Drain(ctx context.Context, format int) (clean bool, refusal string) {
+	d := formatDrain{local: r.p.local, core: r.p.core, records: r.p.data.Records, localClient: r.p.localClient, limits: r.p.upgrade.Limits().Format8}
+	var err error
+	if format == redo.Format {
+		clean, err = d.drainRedo(ctx)
+	} else {
+		clean, refusal, err = d.findOversized(ctx)
+	}
+	switch {
+	case refusal != "":
+		r.p.log.Warn().Str("reason", refusal).Msgf("the ring cannot return to data format %d", format-1)
+	case err != nil && ctx.Err() == nil:
+		r.throttle.Do("drain", func() {
+			r.p.log.Warn().Err(err).Msgf("could not convert all records to data format %d; retrying", format-1)
+		})
+	}
+	return clean && err == nil, refusal
 }

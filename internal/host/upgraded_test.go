@@ -71,7 +71,7 @@ func testEveryServerRunsPrograms(t *testing.T) {
 		if err := push(key); err != nil {
 			t.Fatal(err)
 		}
-		record, _, err := owner.data.records.GetAt(owner.core.Placement().Of([]byte(key)), []byte(key))
+		record, _, err := owner.data.Records.GetAt(owner.core.Placement().Of([]byte(key)), []byte(key))
 		if err != nil || record.Receipts == "" {
 			t.Errorf("the command did not run at %s: got %+v, %v", owner.Addr(), record, err)
 		}

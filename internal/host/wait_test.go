@@ -11,11 +11,12 @@ import (
 	"github.com/chordkv/chord/internal/base/network"
 	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/contract/census"
+	"github.com/chordkv/chord/internal/host/address"
 	"github.com/chordkv/chord/internal/testutil/memnet"
 	"github.com/chordkv/chord/ring"
 )
 
-func withRedis(cfg *Config) { cfg.Resp = ShiftPort(cfg.Listen, 3) }
+func withRedis(cfg *Config) { cfg.Resp = address.ShiftPort(cfg.Listen, 3) }
 
 func (p *patient) redis(t *testing.T) *redisClient {
 	t.Helper()
@@ -40,7 +41,7 @@ func (p *patient) ownedKey() string {
 
 // stores reports whether the server's own store has a value.
 func (p *patient) stores(key, value string) bool {
-	r, _, err := p.data.records.GetAt(ring.BySlot.Of([]byte(key)), []byte(key))
+	r, _, err := p.data.Records.GetAt(ring.BySlot.Of([]byte(key)), []byte(key))
 	return err == nil && string(r.Value) == value
 }
 
@@ -161,7 +162,7 @@ func TestWaitAfterWriteAtDeposedOwner(t *testing.T) {
 		}
 		// Whether WAIT reaches the successor before the deposed owner returns is a race, so first ask the successor directly.
 		place := ring.BySlot.Of([]byte(key))
-		written, _, _ := deposed.data.records.GetAt(place, []byte(key))
+		written, _, _ := deposed.data.Records.GetAt(place, []byte(key))
 		for _, p := range w.servers[1:] {
 			if slices.ContainsFunc(p.core.OwnedArcs(), func(arc ring.Arc) bool { return arc.Contains(place) }) {
 				p.wantNoCount(t, key, written.Version.Origin)

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/chordkv/chord/internal/host"
+	"github.com/chordkv/chord/internal/host/datadir"
 )
 
 // removedName is the file in the data directory that holds the UID of a pod that scaling down removes.
@@ -37,7 +37,7 @@ func ReuseVolume(dir, uid string) (emptied bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	if emptied, err = host.EmptyIfLeft(dir, removedName); err != nil {
+	if emptied, err = datadir.EmptyIfLeft(dir, removedName); err != nil {
 		return false, fmt.Errorf("empty the data directory of a server that has left the ring: %w", err)
 	}
 	return emptied, os.Remove(note)
