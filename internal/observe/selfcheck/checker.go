@@ -24,7 +24,7 @@ const (
 	// deafFor is how long a checker takes no notes when lost copies were given up. By then nobody tells any more what was
 	// seen before.
 	deafFor = 2 * maxAge
-	// silentFor is how long the state of a server is kept after the last message to or from it. Forgetting a server too
+	// silentFor is how long the state of a server is kept after the last message from it. Forgetting a server too
 	// early can hide a wrong answer, but cannot cause a false alarm.
 	silentFor = 10 * maxAge
 )
@@ -241,12 +241,12 @@ func (c *Checker) judge(now time.Time) map[uint64]*proof.History {
 	return found
 }
 
-// forgetSilent frees the state of the servers that have left or restarted. The caller holds mu.
+// forgetSilent frees the state of the servers that have left, restarted or become idle. It keeps their rare
+// recoveries, which would otherwise count again with an idle server's next message. The caller holds mu.
 func (c *Checker) forgetSilent(now time.Time) {
 	for process, last := range c.heard {
 		if now.Sub(last) > silentFor {
 			delete(c.heard, process)
-			delete(c.recovered, process)
 			delete(c.tellers, process)
 			maps.DeleteFunc(c.told, func(_ source, s span) bool { return s.process == process })
 		}

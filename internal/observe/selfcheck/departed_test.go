@@ -23,9 +23,7 @@ func TestTellerForgetsDepartedServers(t *testing.T) {
 	teller := NewTeller(Options{Newest: func() uint64 { return 0 }})
 	teller.listener("departed")
 	teller.listener("slow").telling = true
-	for range silentFor/tellEvery + 1 {
-		teller.messages()
-	}
+	teller.messages()
 	if teller.checkers["departed"] != nil || teller.checkers["slow"] == nil {
 		t.Errorf("got %v, want only the checker whose response is outstanding", teller.checkers)
 	}

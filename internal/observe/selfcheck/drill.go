@@ -18,29 +18,33 @@ const (
 
 // drill makes up a wrong answer now and then: if no checker finds it, their silence means nothing.
 type drill struct {
-	next   uint64    // tick at which one begins, or ends
-	at     *listener // who is to find it; nil: none is under way
-	number uint64    // of that checker
-	before uint64    // how many it had found
-	missed uint32    // the last so many were not found
+	next   uint64 // tick at which one begins, or ends
+	lot    *lot   // whose checker is to find it; nil between drills
+	began  uint64 // tick
+	number uint64 // of that checker; 0 until the wrong answer has been noted
+	before uint64 // how many it had found
+	missed uint32 // the last so many were not found
 }
 
 // step begins a drill, or looks what has come of it. The caller holds t.mu.
 func (d *drill) step(t *Teller) {
-	switch {
-	case d.at == nil && (t.ticks < max(d.next, drillSoon) || t.newest < 2): // or there are no older versions yet
-	case d.at == nil:
-		l := &t.lots[rand.IntN(numbers)]
-		if c := t.listener(l.addr); l.addr != "" && c.number != 0 {
-			*d = drill{next: t.ticks + drillWaits, at: c, number: c.number, before: c.found, missed: d.missed}
-			l.notes = append(l.notes, t.staleRead()...)
+	if d.lot == nil {
+		if t.ticks >= max(d.next, drillSoon) && t.newest >= 2 { // otherwise there are no older versions yet
+			*d = drill{next: t.ticks + drillWaits, lot: &t.lots[rand.IntN(numbers)], began: t.ticks, missed: d.missed}
 		}
-	case d.at.number != d.number: // it has begun anew
-		d.at, d.next = nil, t.ticks+drillSoon
-	case d.at.found > d.before:
-		d.at, d.next, d.missed = nil, t.ticks+drillEvery, 0
+		return
+	}
+	switch c := t.listener(d.lot.addr); {
+	case d.number == 0 && d.lot.active && c.answered > d.began && c.number != 0: // only now is c.found up to date
+		d.next, d.number, d.before = t.ticks+drillWaits, c.number, c.found
+		d.lot.notes = append(d.lot.notes, t.staleRead()...)
+	case d.number == 0 && t.ticks < d.next:
+	case d.number == 0, c.number != d.number: // the checker has not responded, or has begun anew
+		d.lot, d.next = nil, t.ticks+drillSoon
+	case c.found > d.before:
+		d.lot, d.next, d.missed = nil, t.ticks+drillEvery, 0
 	case t.ticks >= d.next:
-		d.at, d.next = nil, t.ticks+drillSoon
+		d.lot, d.next = nil, t.ticks+drillSoon
 		d.missed++
 	}
 }

@@ -71,6 +71,7 @@ func New(s Setup) *Check {
 			l, err := s.Process().LookupBy(ctx, node.Iterative, id)
 			return l.Owner.Self.Addr, err
 		},
+		Neighbors: func() []string { return neighbors(s.Process()) },
 		Send: func(ctx context.Context, addr string, m *chordv1.TellRequest) (*chordv1.TellResponse, error) {
 			if addr == s.Addr {
 				return c.Tell(m), nil
@@ -88,6 +89,33 @@ func New(s Setup) *Check {
 		c.off = "--forget-dead may discard replicas that have the latest writes"
 	}
 	return c
+}
+
+// fewVNodes is the number of virtual nodes below which successors alone would spread news too slowly.
+const fewVNodes = 4
+
+// neighbors returns the other servers that host a successor of a local virtual node.
+func neighbors(p *node.Process) (addrs []string) {
+	status := p.Status()
+	for _, n := range status.Nodes {
+		refs := n.View.Succs[:min(len(n.View.Succs), 1)]
+		if len(status.Nodes) < fewVNodes {
+			refs = slices.Concat(refs, n.Fingers)
+		}
+		for _, r := range refs {
+			if r.Addr != status.Addr && !slices.Contains(addrs, r.Addr) {
+				addrs = append(addrs, r.Addr)
+			}
+		}
+	}
+	return addrs
+}
+
+// Tell implements CheckService.Tell.
+func (c *Check) Tell(m *chordv1.TellRequest) *chordv1.TellResponse {
+	response := c.Checker.Tell(m)
+	response.Turns = c.turnsFor(m)
+	return response
 }
 
 // Watch makes the server trace its responses and retain the tombstones of the sampled keys.

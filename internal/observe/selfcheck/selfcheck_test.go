@@ -32,11 +32,12 @@ type house struct {
 
 type member struct {
 	*Teller
-	checker atomic.Pointer[Checker]
-	addr    string
-	dir     string
-	took    *node.Notes
-	end     func()
+	check    atomic.Pointer[Check]
+	calledBy sync.Map // of *member
+	addr     string
+	dir      string
+	took     *node.Notes
+	end      func()
 }
 
 // inHouse runs f with n processes, in a bubble with a time of its own.
@@ -59,7 +60,7 @@ func inHouse(t *testing.T, n int, f func(h *house)) {
 				m.end()
 			}
 		}()
-		time.Sleep(2 * drillSoon * time.Second) // until all know their checkers
+		time.Sleep(2 * drillSoon * time.Second) // until the first drills have begun
 		f(h)
 	})
 }
@@ -71,22 +72,24 @@ func (h *house) start(i int) {
 	ctx, cancel := context.WithCancel(h.Context())
 	secret := h.secret
 	c := NewChecker(m.dir, h.size, time.Hour)
-	m.checker.Store(c)
 	m.Teller = NewTeller(Options{
 		Addr: m.addr, Origin: uint64(i + 1), All: true, Processes: h.size,
 		Secret: func() []byte { return []byte(secret) }, Newest: h.newest.Load,
 		Owner: func(_ context.Context, id ring.ID) (string, error) {
 			return h.all[int(id[0])%len(h.all)].addr, nil
 		},
+		Neighbors: func() []string { return []string{h.all[(i+1)%len(h.all)].addr, h.all[(7*i+3)%len(h.all)].addr} },
 		Send: func(_ context.Context, addr string, request *chordv1.TellRequest) (*chordv1.TellResponse, error) {
 			for _, to := range h.all {
 				if to.addr == addr && h.mute.Load() != m {
-					return to.checker.Load().Tell(request), nil
+					to.calledBy.Store(m, true)
+					return to.check.Load().Tell(request), nil
 				}
 			}
 			return nil, errors.New("lost")
 		},
 	})
+	m.check.Store(&Check{Teller: m.Teller, Checker: c})
 	m.took = m.Notes()
 	var tasks sync.WaitGroup
 	tasks.Go(func() { m.Teller.Run(ctx) })
@@ -129,7 +132,7 @@ func (h *house) found() (rules []string) {
 		if n := m.Missed(); n > 0 {
 			h.Errorf("%s has missed %d drills", m.addr, n)
 		}
-		for _, w := range m.checker.Load().Status().GetLatest() {
+		for _, w := range m.check.Load().Status().GetLatest() {
 			rules = append(rules, w.GetRule()+" at "+w.GetAddr())
 		}
 	}
@@ -218,6 +221,14 @@ func TestWrongAnswers(t *testing.T) {
 				h.read(2, fmt.Sprint("key", i), "a", old)
 			}
 		}, nil},
+		{"an old read long after a recovery", func(h *house) {
+			h.all[0].Recovering(h.Context())
+			time.Sleep(recoveryFor*tellEvery + 2*silentFor)
+			old := h.write(0, "key", "a")
+			h.write(0, "key", "b")
+			h.hear()
+			h.read(2, "key", "a", old)
+		}, []string{"back at process 2"}},
 		{"a checker that begins anew", func(h *house) {
 			for i := range h.all {
 				old := h.write(0, "key", "a")
@@ -300,7 +311,7 @@ func TestHistoryFile(t *testing.T) {
 		}
 		h.want("back at process 2")
 		for _, m := range h.all {
-			for _, w := range m.checker.Load().Status().GetLatest() {
+			for _, w := range m.check.Load().Status().GetLatest() {
 				text, err := os.ReadFile(w.GetFile())
 				if err != nil {
 					t.Fatal(err)
@@ -328,7 +339,7 @@ func TestHistoryFile(t *testing.T) {
 func TestDrill(t *testing.T) {
 	inHouse(t, 1, func(h *house) {
 		h.found()
-		h.all[0].checker.Store(NewChecker(h.all[0].dir, h.size, time.Hour)) // that nobody runs
+		h.all[0].check.Store(&Check{Teller: h.all[0].Teller, Checker: NewChecker(h.all[0].dir, h.size, time.Hour)}) // that nobody runs
 		time.Sleep(3 * drillEvery * time.Second)
 		if n := h.all[0].Missed(); n < 2 {
 			t.Errorf("%d drills were missed, want at least 2", n)
@@ -336,43 +347,62 @@ func TestDrill(t *testing.T) {
 	})
 }
 
-// A server that has been dormant finds the current checker of a key before it reports on that key.
-func TestDormantServer(t *testing.T) {
-	var lookups int
+// Idle servers call only their neighbors, and yet the first stale read of each is found.
+func TestIdleServers(t *testing.T) {
+	const servers = 20
+	inHouse(t, servers, func(h *house) {
+		var olds []node.Version
+		for i := range servers {
+			olds = append(olds, h.write(0, fmt.Sprint("key", i), "a"))
+			h.write(1, fmt.Sprint("key", i), "b")
+		}
+		time.Sleep(2 * usedFor * tellEvery)
+		for _, m := range h.all {
+			m.calledBy.Clear()
+		}
+		time.Sleep(silentFor)
+		for i, m := range h.all {
+			callers := 0
+			for range m.calledBy.Range {
+				callers++
+			}
+			if callers > 2 {
+				t.Errorf("%s is called by %d servers, want only its 2 neighbors", m.addr, callers)
+			}
+			h.read(i, fmt.Sprint("key", i), "a", olds[i])
+		}
+		if got := h.found(); len(got) != servers {
+			t.Errorf("got %q, want a violation at each server", got)
+		}
+	})
+}
+
+// An idle server finds the current checker of a key before it reports on that key.
+func TestIdleServerFindsMovedChecker(t *testing.T) {
 	var told []string
-	var mu sync.Mutex
-	generation := "old"
+	checker := "old"
 	teller := NewTeller(Options{
 		All: true, Processes: func() int { return numbers }, Secret: func() []byte { return nil }, Newest: func() uint64 { return 1 },
-		Owner: func(_ context.Context, id ring.ID) (string, error) {
-			lookups++
-			return fmt.Sprint(generation, id), nil
-		},
-		Send: func(_ context.Context, addr string, m *chordv1.TellRequest) (*chordv1.TellResponse, error) {
-			mu.Lock()
-			defer mu.Unlock()
-			told = append(told, fmt.Sprint(addr[:3], len(m.GetLots()[0].GetNotes())))
+		Owner: func(context.Context, ring.ID) (string, error) { return checker, nil },
+		Send: func(_ context.Context, addr string, _ *chordv1.TellRequest) (*chordv1.TellResponse, error) {
+			told = append(told, addr)
 			return &chordv1.TellResponse{Checker: 1}, nil
 		},
 	})
 	run := func(tellings int) {
-		lookups, told = 0, nil
+		told = nil
 		for range tellings {
 			var calls sync.WaitGroup
-			teller.look(t.Context(), false)
+			teller.look(t.Context())
 			teller.tell(t.Context(), &calls)
 			calls.Wait()
 		}
 	}
-	run(2 * numbers)
-	generation = "new"
-	run(numbers)
-	if lookups+len(told) > numbers {
-		t.Errorf("%d lookups and %d messages in %d tellings, want at most one RPC for each", lookups, len(told), numbers)
-	}
 	teller.note(node.Note{})
-	run(1)
-	if !slices.Contains(told, "new1") {
-		t.Errorf("the new checker has not got the note: %v", told)
+	run(usedFor + 1)
+	checker = "new"
+	teller.note(node.Note{})
+	if run(1); !slices.Equal(told, []string{"new"}) {
+		t.Errorf("the note went to %q, want the new checker", told)
 	}
 }

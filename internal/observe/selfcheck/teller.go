@@ -20,8 +20,8 @@ import (
 const (
 	// numbers is how many of 65,536 places are chosen, by two of their bytes. All keys of a number have one checker.
 	numbers = 65
-	// tellEvery is how often a process tells what it has noted, in a ring of up to manyProcesses. If it has noted nothing,
-	// it does so once in idleEvery times, to hear of the checkers' turns.
+	// tellEvery is how often a server reports its notes, in a ring of up to manyProcesses. The checker of a lot that is in
+	// use gets a message at least once in idleEvery tellings, so that the server hears of its turns.
 	tellEvery     = time.Second
 	idleEvery     = 10
 	manyProcesses = 50
@@ -33,12 +33,13 @@ const (
 	maxAge = 30 * time.Second
 	// lookAgain is how often a process looks up where the checker of a number is, in tellings; lookSoon is how soon it
 	// does if the checker does not answer.
-	lookAgain = numbers
-	lookSoon  = 3
-	// A server is dormant when it has noted nothing for dormantAfter tellings. It then sends fewer empty messages (see
-	// emptyEvery), and postpones each routine lookup by up to lookDormant tellings.
-	dormantAfter = 20
-	lookDormant  = 3 * lookAgain
+	lookAgain   = numbers
+	lookSoon    = 3
+	lookTimeout = time.Second
+	// A lot is in use for usedFor tellings after a note. Otherwise the server neither looks up nor calls its checker. After a
+	// recovery, all lots are in use for recoveryFor tellings, so that a checker that was unreachable hears of it too.
+	usedFor     = 6 * idleEvery
+	recoveryFor = 3600
 	// maxHeard is how many turns of a checker are remembered: operations that began before know of none.
 	maxHeard = 16
 )
@@ -52,6 +53,7 @@ type Options struct {
 	Newest        func() uint64                                         // time of the newest version that the process has given or seen
 	Processes     func() int                                            // in the ring, as far as is known
 	Owner         func(ctx context.Context, id ring.ID) (string, error) // address of the process that owns a place
+	Neighbors     func() []string                                       // addresses of servers that this one calls anyway
 	Send          func(ctx context.Context, addr string, m *chordv1.TellRequest) (*chordv1.TellResponse, error)
 }
 
@@ -64,24 +66,26 @@ type Teller struct {
 
 	recovered atomic.Uint64
 
-	mu       sync.Mutex
-	secret   []byte
-	lots     [numbers]lot
-	checkers map[string]*listener // by address
-	ticks    uint64
-	noted    uint64 // tick of the last note
-	newest   uint64 // version at the last tick
-	drill    drill
+	mu        sync.Mutex
+	secret    []byte
+	lots      [numbers]lot
+	checkers  map[string]*listener // by address
+	ticks     uint64
+	announced uint64 // the value of recovered for which the lots were last put in use
+	newest    uint64 // version at the last tick
+	drill     drill
 }
 
 // lot is what there is to tell of the keys of a number.
 type lot struct {
-	notes   []*chordv1.AnswerNote
-	telling bool   // some of them are under way
-	since   uint64 // all versions that are newer are told to the checker; 0: it may miss some
-	addr    string // of the checker; empty: not known yet
-	look    uint64 // tick at which it is looked up again
-	failed  bool   // the checker has failed to respond since the last lookup
+	notes     []*chordv1.AnswerNote
+	telling   bool             // some of them are under way
+	since     uint64           // all versions that are newer are told to the checker; 0: it may miss some
+	addr      string           // of the checker; empty: not known yet
+	look      uint64           // tick at which it is looked up again
+	usedUntil uint64           // tick
+	active    bool             // it is in use, and addr is recent
+	latest    *chordv1.LotTurn // see turns.go; may be nil
 }
 
 // listener is a checker as a Teller sees it.
@@ -89,6 +93,7 @@ type listener struct {
 	number    uint64
 	heard     []moment // the latest turns, the oldest first
 	told      uint64   // tick of the last telling
+	answered  uint64   // tick of the last telling that succeeded
 	telling   bool     // one is under way
 	recovered uint64   // that it has heard of
 	found     uint64   // wrong answers that this process has made up, and that it has found
@@ -124,7 +129,7 @@ func (t *Teller) Recovering(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, recoveryWait)
 	defer cancel()
 	for ctx.Err() == nil && !t.knowRecovery() {
-		t.look(ctx, true)
+		t.look(ctx)
 		var calls sync.WaitGroup
 		t.tell(ctx, &calls)
 		calls.Wait()
@@ -140,7 +145,7 @@ func (t *Teller) knowRecovery() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for i := range t.lots {
-		if c := t.checkers[t.lots[i].addr]; t.lots[i].addr == "" || c == nil || c.recovered != t.recovered.Load() {
+		if c := t.checkers[t.lots[i].addr]; !t.lots[i].active || c == nil || c.recovered != t.recovered.Load() {
 			return false
 		}
 	}
@@ -171,20 +176,7 @@ func (t *Teller) note(n node.Note) {
 	defer t.mu.Unlock()
 	l := &t.lots[chosen(n.Place)%numbers]
 	l.notes = append(l.notes, m)
-	t.noted = t.ticks
-}
-
-// dormant reports whether the server has noted nothing lately. The caller holds mu.
-func (t *Teller) dormant() bool { return t.ticks-t.noted >= dormantAfter }
-
-// emptyEvery returns after how many tellings a checker gets a message without notes. A dormant server sends about one
-// such message in two tellings, however many checkers there are, but calls each before it would be forgotten. The caller
-// holds mu.
-func (t *Teller) emptyEvery(c *listener) uint64 {
-	if !t.dormant() || c == t.drill.at || len(c.heard) < 2 { // it takes two responses to set lot.since
-		return idleEvery
-	}
-	return max(idleEvery, min(2*uint64(len(t.checkers)), uint64(silentFor/2/pace(t.o.Processes()))))
+	l.usedUntil = max(l.usedUntil, t.ticks+usedFor)
 }
 
 // key returns what keys and values are hashed with. The caller holds mu.
@@ -221,13 +213,16 @@ func (t *Teller) Missed() uint32 {
 func (t *Teller) Run(ctx context.Context) {
 	var calls sync.WaitGroup
 	defer calls.Wait()
-	for {
+	for round := 0; ; round++ {
 		select {
 		case <-time.After(pace(t.o.Processes())):
 		case <-ctx.Done():
 			return
 		}
-		t.look(ctx, false)
+		if round%askEvery == 0 {
+			calls.Go(func() { t.askNeighbor(ctx, round/askEvery) })
+		}
+		t.look(ctx)
 		t.tell(ctx, &calls)
 	}
 }
@@ -248,32 +243,48 @@ func pace(processes int) time.Duration {
 	return min(tellEvery*time.Duration(max(manyProcesses, processes))/manyProcesses, maxAge/3)
 }
 
-// look finds out where the checkers are: of one number at a time, and at once of those that have something to tell, or
-// of all.
-func (t *Teller) look(ctx context.Context, all bool) {
-	for number := range t.lots {
-		t.mu.Lock()
-		l := &t.lots[number]
-		due := t.ticks >= l.look && (l.addr != "" || len(l.notes) > 0 || t.ticks%numbers == uint64(number))
-		postponed := t.dormant() && !all && l.addr != "" && !l.failed && t.ticks < l.look+lookDormant
-		wanted := due && !postponed || all && l.addr == ""
-		t.mu.Unlock()
-		if !wanted {
-			continue
-		}
-		limited, cancel := context.WithTimeout(ctx, tellEvery)
-		addr, err := t.o.Owner(limited, placeOf(number))
-		cancel()
-		if err != nil {
-			return // the ring is busy with itself: another time
-		}
-		t.mu.Lock()
-		l.failed = false
-		if l.look = t.ticks + lookAgain/2 + rand.Uint64N(lookAgain); l.addr != addr {
-			l.addr, l.since = addr, 0
-		}
-		t.mu.Unlock()
+// look decides which lots are in use, and finds out where their checkers are.
+func (t *Teller) look(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+	defer cancel()
+	var lookups sync.WaitGroup
+	for _, number := range t.dueLots() {
+		lookups.Go(func() {
+			addr, err := t.o.Owner(ctx, placeOf(number))
+			if err != nil {
+				return // the next telling tries again
+			}
+			t.mu.Lock()
+			defer t.mu.Unlock()
+			l := &t.lots[number]
+			l.active, l.look = true, t.ticks+lookAgain/2+rand.Uint64N(lookAgain)
+			if l.addr != addr {
+				l.addr, l.since = addr, 0
+			}
+		})
 	}
+	lookups.Wait()
+}
+
+// dueLots updates lot.active, and returns the numbers of the lots in use whose checker must be looked up.
+func (t *Teller) dueLots() (due []int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	recovered := t.recovered.Load()
+	for number := range t.lots {
+		l := &t.lots[number]
+		if recovered != t.announced {
+			l.usedUntil = t.ticks + recoveryFor
+		}
+		switch {
+		case t.ticks >= l.usedUntil && l != t.drill.lot:
+			l.active = false
+		case !l.active || t.ticks >= l.look:
+			due = append(due, number)
+		}
+	}
+	t.announced = recovered
+	return due
 }
 
 // placeOf returns the place whose owner checks the keys of a number.
@@ -291,15 +302,16 @@ func (t *Teller) messages() map[string]*chordv1.TellRequest {
 			t.lots[i].since = 0
 		}
 	}
-	maps.DeleteFunc(t.checkers, func(_ string, c *listener) bool {
-		return !c.telling && t.ticks-c.told > uint64(silentFor/tellEvery)
-	})
+	t.forgetCheckers()
 	t.drill.step(t)
 	all := map[string]*chordv1.TellRequest{}
 	for number := range t.lots {
 		l := &t.lots[number]
 		l.forgetOld()
-		if c := t.listener(l.addr); l.addr != "" && !l.telling && !c.telling {
+		if !l.active {
+			continue
+		}
+		if c := t.listener(l.addr); !l.telling && !c.telling {
 			if all[l.addr] == nil {
 				all[l.addr] = &chordv1.TellRequest{
 					Process: t.number, Addr: t.o.Addr, Version: t.o.Version, Origin: t.o.Origin, Recovered: t.recovered.Load(),
@@ -312,7 +324,7 @@ func (t *Teller) messages() map[string]*chordv1.TellRequest {
 	maps.DeleteFunc(all, func(addr string, m *chordv1.TellRequest) bool {
 		news := slices.ContainsFunc(m.GetLots(), func(l *chordv1.Lot) bool { return len(l.GetNotes()) > 0 })
 		c := t.checkers[addr]
-		return !news && c.recovered == m.GetRecovered() && t.ticks-c.told < t.emptyEvery(c)
+		return !news && c.recovered == m.GetRecovered() && t.ticks-c.told < idleEvery
 	})
 	for addr, m := range all {
 		c := t.checkers[addr]
@@ -325,6 +337,15 @@ func (t *Teller) messages() map[string]*chordv1.TellRequest {
 		}
 	}
 	return all
+}
+
+// forgetCheckers frees the state of the checkers that no lot refers to. The caller holds mu.
+func (t *Teller) forgetCheckers() {
+	needed := make(map[string]bool, len(t.checkers))
+	for i := range t.lots {
+		needed[t.lots[i].addr], needed[t.lots[i].latest.GetAddr()] = true, true
+	}
+	maps.DeleteFunc(t.checkers, func(addr string, c *listener) bool { return !c.telling && !needed[addr] })
 }
 
 // forgetOld drops notes that have not been told for too long.
@@ -346,9 +367,9 @@ func (t *Teller) told(addr string, m *chordv1.TellRequest, answer *chordv1.TellR
 		l.telling = false
 		if err != nil && l.addr == addr {
 			l.look = min(l.look, t.ticks+lookSoon) // it may be somebody else by now
-			l.failed = true
 			continue
 		}
+		l.recordTurn(addr, sent, answer)
 		l.notes = slices.Clone(l.notes[len(sent.GetNotes()):])
 		switch {
 		case !same || l.addr != addr:
@@ -360,12 +381,24 @@ func (t *Teller) told(addr string, m *chordv1.TellRequest, answer *chordv1.TellR
 	if err != nil {
 		return
 	}
-	if !same {
-		c.number, c.heard = answer.GetChecker(), nil
+	c.recovered, c.found, c.answered = m.GetRecovered(), answer.GetFound(), c.told
+	t.hear(addr, answer.GetChecker(), answer.GetTurn())
+}
+
+// hear records that the checker at addr has reached a turn. The caller holds mu.
+func (t *Teller) hear(addr string, checker, turn uint64) {
+	c := t.listener(addr)
+	if c.number != checker {
+		c.number, c.heard = checker, nil
+		for i := range t.lots {
+			if t.lots[i].addr == addr {
+				t.lots[i].since = 0
+			}
+		}
 	}
-	c.recovered = m.GetRecovered()
-	c.found = answer.GetFound()
-	c.heard = append(c.heard[max(0, len(c.heard)+1-maxHeard):], moment{own: t.turn.Add(1), theirs: answer.GetTurn()})
+	if len(c.heard) == 0 || turn > c.heard[len(c.heard)-1].theirs {
+		c.heard = append(c.heard[max(0, len(c.heard)+1-maxHeard):], moment{own: t.turn.Add(1), theirs: turn})
+	}
 }
 
 // listener returns what is known of the checker at an address.

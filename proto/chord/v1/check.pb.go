@@ -22,15 +22,17 @@ const (
 )
 
 type TellRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Process       uint64                 `protobuf:"varint,1,opt,name=process,proto3" json:"process,omitempty"`     // changes whenever the caller restarts
-	Addr          string                 `protobuf:"bytes,2,opt,name=addr,proto3" json:"addr,omitempty"`            // address of the caller
-	Origin        uint64                 `protobuf:"varint,3,opt,name=origin,proto3" json:"origin,omitempty"`       // Version.origin of the versions that the caller assigns
-	Checker       uint64                 `protobuf:"varint,4,opt,name=checker,proto3" json:"checker,omitempty"`     // from the last response, and qualifies the checker's turns in the notes; 0 if none
-	Recovered     uint64                 `protobuf:"varint,5,opt,name=recovered,proto3" json:"recovered,omitempty"` // how often the caller has given up on lost replicas since it started
-	Lots          []*Lot                 `protobuf:"bytes,6,rep,name=lots,proto3" json:"lots,omitempty"`
-	Secret        uint32                 `protobuf:"fixed32,7,opt,name=secret,proto3" json:"secret,omitempty"` // identifies the secret used to hash keys and values; two exist during a rotation
-	Version       string                 `protobuf:"bytes,8,opt,name=version,proto3" json:"version,omitempty"` // version of the caller's program
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Process   uint64                 `protobuf:"varint,1,opt,name=process,proto3" json:"process,omitempty"`     // changes whenever the caller restarts
+	Addr      string                 `protobuf:"bytes,2,opt,name=addr,proto3" json:"addr,omitempty"`            // address of the caller
+	Origin    uint64                 `protobuf:"varint,3,opt,name=origin,proto3" json:"origin,omitempty"`       // Version.origin of the versions that the caller assigns
+	Checker   uint64                 `protobuf:"varint,4,opt,name=checker,proto3" json:"checker,omitempty"`     // from the last response, and qualifies the checker's turns in the notes; 0 if none
+	Recovered uint64                 `protobuf:"varint,5,opt,name=recovered,proto3" json:"recovered,omitempty"` // how often the caller has given up on lost replicas since it started
+	Lots      []*Lot                 `protobuf:"bytes,6,rep,name=lots,proto3" json:"lots,omitempty"`
+	Secret    uint32                 `protobuf:"fixed32,7,opt,name=secret,proto3" json:"secret,omitempty"` // identifies the secret used to hash keys and values; two exist during a rotation
+	Version   string                 `protobuf:"bytes,8,opt,name=version,proto3" json:"version,omitempty"` // version of the caller's program
+	// If this is not 0, the caller asks for TellResponse.turns. It is a hash of the turns that the caller knows.
+	KnownTurns    uint64 `protobuf:"fixed64,9,opt,name=known_turns,json=knownTurns,proto3" json:"known_turns,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -119,6 +121,13 @@ func (x *TellRequest) GetVersion() string {
 		return x.Version
 	}
 	return ""
+}
+
+func (x *TellRequest) GetKnownTurns() uint64 {
+	if x != nil {
+		return x.KnownTurns
+	}
+	return 0
 }
 
 // Lot holds the records of responses (notes) for one bucket of keys. The buckets are numbered from 0 to 64.
@@ -345,6 +354,7 @@ type TellResponse struct {
 	Checker       uint64                 `protobuf:"varint,1,opt,name=checker,proto3" json:"checker,omitempty"` // changes whenever the checker restarts; 0 if it accepts no notes at present
 	Turn          uint64                 `protobuf:"varint,2,opt,name=turn,proto3" json:"turn,omitempty"`
 	Found         uint64                 `protobuf:"varint,3,opt,name=found,proto3" json:"found,omitempty"` // number of the caller's drills that the checker has detected
+	Turns         []*LotTurn             `protobuf:"bytes,4,rep,name=turns,proto3" json:"turns,omitempty"`  // oldest first; empty if the caller knows the same ones
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -400,6 +410,90 @@ func (x *TellResponse) GetFound() uint64 {
 	return 0
 }
 
+func (x *TellResponse) GetTurns() []*LotTurn {
+	if x != nil {
+		return x.Turns
+	}
+	return nil
+}
+
+// LotTurn is the turn at which a checker last received notes for a bucket. Ring neighbors pass it on to each other.
+type LotTurn struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Lot           uint32                 `protobuf:"varint,1,opt,name=lot,proto3" json:"lot,omitempty"`
+	Addr          string                 `protobuf:"bytes,2,opt,name=addr,proto3" json:"addr,omitempty"` // of the checker
+	Checker       uint64                 `protobuf:"fixed64,3,opt,name=checker,proto3" json:"checker,omitempty"`
+	Turn          uint64                 `protobuf:"varint,4,opt,name=turn,proto3" json:"turn,omitempty"`
+	AtMs          int64                  `protobuf:"varint,5,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"` // only decides which of two turns is passed on
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LotTurn) Reset() {
+	*x = LotTurn{}
+	mi := &file_chord_v1_check_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LotTurn) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LotTurn) ProtoMessage() {}
+
+func (x *LotTurn) ProtoReflect() protoreflect.Message {
+	mi := &file_chord_v1_check_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LotTurn.ProtoReflect.Descriptor instead.
+func (*LotTurn) Descriptor() ([]byte, []int) {
+	return file_chord_v1_check_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *LotTurn) GetLot() uint32 {
+	if x != nil {
+		return x.Lot
+	}
+	return 0
+}
+
+func (x *LotTurn) GetAddr() string {
+	if x != nil {
+		return x.Addr
+	}
+	return ""
+}
+
+func (x *LotTurn) GetChecker() uint64 {
+	if x != nil {
+		return x.Checker
+	}
+	return 0
+}
+
+func (x *LotTurn) GetTurn() uint64 {
+	if x != nil {
+		return x.Turn
+	}
+	return 0
+}
+
+func (x *LotTurn) GetAtMs() int64 {
+	if x != nil {
+		return x.AtMs
+	}
+	return 0
+}
+
 // CheckStatus summarizes the responses that a server has checked since it started. A server checks both its own
 // responses and those of other servers.
 type CheckStatus struct {
@@ -416,7 +510,7 @@ type CheckStatus struct {
 
 func (x *CheckStatus) Reset() {
 	*x = CheckStatus{}
-	mi := &file_chord_v1_check_proto_msgTypes[4]
+	mi := &file_chord_v1_check_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -428,7 +522,7 @@ func (x *CheckStatus) String() string {
 func (*CheckStatus) ProtoMessage() {}
 
 func (x *CheckStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_check_proto_msgTypes[4]
+	mi := &file_chord_v1_check_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -441,7 +535,7 @@ func (x *CheckStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStatus.ProtoReflect.Descriptor instead.
 func (*CheckStatus) Descriptor() ([]byte, []int) {
-	return file_chord_v1_check_proto_rawDescGZIP(), []int{4}
+	return file_chord_v1_check_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *CheckStatus) GetAnswers() uint64 {
@@ -498,7 +592,7 @@ type WrongAnswer struct {
 
 func (x *WrongAnswer) Reset() {
 	*x = WrongAnswer{}
-	mi := &file_chord_v1_check_proto_msgTypes[5]
+	mi := &file_chord_v1_check_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -510,7 +604,7 @@ func (x *WrongAnswer) String() string {
 func (*WrongAnswer) ProtoMessage() {}
 
 func (x *WrongAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_check_proto_msgTypes[5]
+	mi := &file_chord_v1_check_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -523,7 +617,7 @@ func (x *WrongAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrongAnswer.ProtoReflect.Descriptor instead.
 func (*WrongAnswer) Descriptor() ([]byte, []int) {
-	return file_chord_v1_check_proto_rawDescGZIP(), []int{5}
+	return file_chord_v1_check_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *WrongAnswer) GetAtMs() int64 {
@@ -558,7 +652,7 @@ var File_chord_v1_check_proto protoreflect.FileDescriptor
 
 const file_chord_v1_check_proto_rawDesc = "" +
 	"\n" +
-	"\x14chord/v1/check.proto\x12\bchord.v1\"\xe0\x01\n" +
+	"\x14chord/v1/check.proto\x12\bchord.v1\"\x81\x02\n" +
 	"\vTellRequest\x12\x18\n" +
 	"\aprocess\x18\x01 \x01(\x04R\aprocess\x12\x12\n" +
 	"\x04addr\x18\x02 \x01(\tR\x04addr\x12\x16\n" +
@@ -567,7 +661,9 @@ const file_chord_v1_check_proto_rawDesc = "" +
 	"\trecovered\x18\x05 \x01(\x04R\trecovered\x12!\n" +
 	"\x04lots\x18\x06 \x03(\v2\r.chord.v1.LotR\x04lots\x12\x16\n" +
 	"\x06secret\x18\a \x01(\aR\x06secret\x12\x18\n" +
-	"\aversion\x18\b \x01(\tR\aversion\"u\n" +
+	"\aversion\x18\b \x01(\tR\aversion\x12\x1f\n" +
+	"\vknown_turns\x18\t \x01(\x06R\n" +
+	"knownTurns\"u\n" +
 	"\x03Lot\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x14\n" +
 	"\x05since\x18\x02 \x01(\x04R\x05since\x12\x14\n" +
@@ -590,11 +686,18 @@ const file_chord_v1_check_proto_rawDesc = "" +
 	"\x05value\x18\v \x01(\x06R\x05value\x12\x18\n" +
 	"\arequest\x18\f \x01(\x06R\arequest\x12\x13\n" +
 	"\x05at_ms\x18\r \x01(\x03R\x04atMs\x12\x14\n" +
-	"\x05drill\x18\x0e \x01(\bR\x05drill\"R\n" +
+	"\x05drill\x18\x0e \x01(\bR\x05drill\"{\n" +
 	"\fTellResponse\x12\x18\n" +
 	"\achecker\x18\x01 \x01(\x04R\achecker\x12\x12\n" +
 	"\x04turn\x18\x02 \x01(\x04R\x04turn\x12\x14\n" +
-	"\x05found\x18\x03 \x01(\x04R\x05found\"\xaa\x01\n" +
+	"\x05found\x18\x03 \x01(\x04R\x05found\x12'\n" +
+	"\x05turns\x18\x04 \x03(\v2\x11.chord.v1.LotTurnR\x05turns\"r\n" +
+	"\aLotTurn\x12\x10\n" +
+	"\x03lot\x18\x01 \x01(\rR\x03lot\x12\x12\n" +
+	"\x04addr\x18\x02 \x01(\tR\x04addr\x12\x18\n" +
+	"\achecker\x18\x03 \x01(\x06R\achecker\x12\x12\n" +
+	"\x04turn\x18\x04 \x01(\x04R\x04turn\x12\x13\n" +
+	"\x05at_ms\x18\x05 \x01(\x03R\x04atMs\"\xaa\x01\n" +
 	"\vCheckStatus\x12\x18\n" +
 	"\aanswers\x18\x01 \x01(\x04R\aanswers\x12\x12\n" +
 	"\x04keys\x18\x02 \x01(\x04R\x04keys\x12\x14\n" +
@@ -622,26 +725,28 @@ func file_chord_v1_check_proto_rawDescGZIP() []byte {
 	return file_chord_v1_check_proto_rawDescData
 }
 
-var file_chord_v1_check_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_chord_v1_check_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_chord_v1_check_proto_goTypes = []any{
 	(*TellRequest)(nil),  // 0: chord.v1.TellRequest
 	(*Lot)(nil),          // 1: chord.v1.Lot
 	(*AnswerNote)(nil),   // 2: chord.v1.AnswerNote
 	(*TellResponse)(nil), // 3: chord.v1.TellResponse
-	(*CheckStatus)(nil),  // 4: chord.v1.CheckStatus
-	(*WrongAnswer)(nil),  // 5: chord.v1.WrongAnswer
+	(*LotTurn)(nil),      // 4: chord.v1.LotTurn
+	(*CheckStatus)(nil),  // 5: chord.v1.CheckStatus
+	(*WrongAnswer)(nil),  // 6: chord.v1.WrongAnswer
 }
 var file_chord_v1_check_proto_depIdxs = []int32{
 	1, // 0: chord.v1.TellRequest.lots:type_name -> chord.v1.Lot
 	2, // 1: chord.v1.Lot.notes:type_name -> chord.v1.AnswerNote
-	5, // 2: chord.v1.CheckStatus.latest:type_name -> chord.v1.WrongAnswer
-	0, // 3: chord.v1.CheckService.Tell:input_type -> chord.v1.TellRequest
-	3, // 4: chord.v1.CheckService.Tell:output_type -> chord.v1.TellResponse
-	4, // [4:5] is the sub-list for method output_type
-	3, // [3:4] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	4, // 2: chord.v1.TellResponse.turns:type_name -> chord.v1.LotTurn
+	6, // 3: chord.v1.CheckStatus.latest:type_name -> chord.v1.WrongAnswer
+	0, // 4: chord.v1.CheckService.Tell:input_type -> chord.v1.TellRequest
+	3, // 5: chord.v1.CheckService.Tell:output_type -> chord.v1.TellResponse
+	5, // [5:6] is the sub-list for method output_type
+	4, // [4:5] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_chord_v1_check_proto_init() }
@@ -655,7 +760,7 @@ func file_chord_v1_check_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chord_v1_check_proto_rawDesc), len(file_chord_v1_check_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
