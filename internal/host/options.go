@@ -77,3 +77,10 @@ type Options struct {
 
 	clock func(*node.Live) node.Steadier // replaces the machine's clocks if it is not nil
 }
+
+// WithID returns the options with the final ID of a new server. Founders that share one program can thus choose their IDs
+// once for all.
+func (o Options) WithID(id ring.ServerID) Options {
+	o.id = id
+	return o
+}

@@ -11,6 +11,7 @@ import (
 	"github.com/chordkv/chord/internal/host"
 	"github.com/chordkv/chord/internal/testutil/memnet"
 	"github.com/chordkv/chord/internal/testutil/testtier"
+	"github.com/chordkv/chord/ring"
 )
 
 var (
@@ -113,12 +114,12 @@ func measureRing(t *testing.T, size int, settings func() host.Config) *report {
 	})
 	if c.servers[victim].crashed {
 		measure("restart", eventTime, func() {
-			c.servers[victim] = c.start(victim, 0)
+			c.servers[victim] = c.start(victim, 0, ring.ServerID{})
 			c.await(c.servers[victim])
 		})
 	}
 	measure("join", eventTime, func() {
-		c.servers = append(c.servers, c.start(size, 0))
+		c.servers = append(c.servers, c.start(size, 0, ring.ServerID{}))
 		c.await(c.servers[size])
 	})
 	return r

@@ -23,6 +23,7 @@ import (
 	"github.com/chordkv/chord/internal/testutil/memnet"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
+	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/access"
 )
@@ -75,8 +76,13 @@ func found(t *testing.T, size int, settings func() host.Config) *cluster {
 	c.operator = c.token(access.Grant{Role: access.Operator, Name: "test"})
 	c.dials.watch(t)
 	t.Cleanup(c.stop)
-	for i := range size {
-		c.servers = append(c.servers, c.start(i, size))
+	// Each founder would compute the same IDs, which takes minutes when hundreds of them share a processor.
+	cfg, founders := settings(), make([]ring.Server, size)
+	for i := range founders {
+		founders[i] = ring.Server{ID: ring.ServerID{0: byte(i), 1: byte(i >> 8), 2: 1}.Seed(), VNodes: cfg.VNodes}
+	}
+	for i, founder := range ring.NewLayout(cfg.Replicas, cfg.Successors, nil).Found(founders) {
+		c.servers = append(c.servers, c.start(i, size, founder.ID))
 	}
 	for _, s := range c.servers {
 		c.await(s)
@@ -110,8 +116,8 @@ func (c *cluster) token(grant access.Grant) access.Token {
 	return token
 }
 
-// start starts the i-th server. founders is 0 if the ring exists.
-func (c *cluster) start(i, founders int) *server {
+// start starts the i-th server. If the ring exists, the other arguments are zero.
+func (c *cluster) start(i, founders int, id ring.ServerID) *server {
 	s := &server{host: memnet.Server(i), metrics: prometheus.NewRegistry(), ready: make(chan struct{}), done: make(chan struct{})}
 	s.host.SetDownlink(memnet.Link{Delay: delay})
 	s.cfg = c.settings()
@@ -142,7 +148,7 @@ func (c *cluster) start(i, founders int) *server {
 	// Goroutines inherit the label, by which they are counted.
 	go pprof.Do(context.Background(), pprof.Labels("server", s.cfg.Listen), func(ctx context.Context) {
 		defer close(s.done)
-		if err := host.Run(ctx, ctx, s.cfg, options); err != nil {
+		if err := host.Run(ctx, ctx, s.cfg, options.WithID(id)); err != nil {
 			c.t.Errorf("%s: %v", s.cfg.Listen, err)
 		}
 	})

@@ -503,6 +503,94 @@ func (x *RevokeResponse) GetRevocations() []*Revocation {
 	return nil
 }
 
+type RevocationsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RevocationsRequest) Reset() {
+	*x = RevocationsRequest{}
+	mi := &file_chord_v1_access_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RevocationsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RevocationsRequest) ProtoMessage() {}
+
+func (x *RevocationsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_chord_v1_access_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RevocationsRequest.ProtoReflect.Descriptor instead.
+func (*RevocationsRequest) Descriptor() ([]byte, []int) {
+	return file_chord_v1_access_proto_rawDescGZIP(), []int{10}
+}
+
+type RevocationsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Revocations   []*Revocation          `protobuf:"bytes,1,rep,name=revocations,proto3" json:"revocations,omitempty"`
+	AgeMs         uint32                 `protobuf:"varint,2,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"` // the list has all revocations that had completed this long before the request arrived
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RevocationsResponse) Reset() {
+	*x = RevocationsResponse{}
+	mi := &file_chord_v1_access_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RevocationsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RevocationsResponse) ProtoMessage() {}
+
+func (x *RevocationsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_chord_v1_access_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RevocationsResponse.ProtoReflect.Descriptor instead.
+func (*RevocationsResponse) Descriptor() ([]byte, []int) {
+	return file_chord_v1_access_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *RevocationsResponse) GetRevocations() []*Revocation {
+	if x != nil {
+		return x.Revocations
+	}
+	return nil
+}
+
+func (x *RevocationsResponse) GetAgeMs() uint32 {
+	if x != nil {
+		return x.AgeMs
+	}
+	return 0
+}
+
 var File_chord_v1_access_proto protoreflect.FileDescriptor
 
 const file_chord_v1_access_proto_rawDesc = "" +
@@ -535,12 +623,18 @@ const file_chord_v1_access_proto_rawDesc = "" +
 	"revocation\x18\x01 \x01(\v2\x14.chord.v1.RevocationR\n" +
 	"revocation\"H\n" +
 	"\x0eRevokeResponse\x126\n" +
-	"\vrevocations\x18\x01 \x03(\v2\x14.chord.v1.RevocationR\vrevocations2\xfd\x01\n" +
+	"\vrevocations\x18\x01 \x03(\v2\x14.chord.v1.RevocationR\vrevocations\"\x14\n" +
+	"\x12RevocationsRequest\"d\n" +
+	"\x13RevocationsResponse\x126\n" +
+	"\vrevocations\x18\x01 \x03(\v2\x14.chord.v1.RevocationR\vrevocations\x12\x15\n" +
+	"\x06age_ms\x18\x02 \x01(\rR\x05ageMs2\xfd\x01\n" +
 	"\rAccessService\x128\n" +
 	"\x05Enter\x12\x16.chord.v1.EnterRequest\x1a\x17.chord.v1.EnterResponse\x128\n" +
 	"\x05Login\x12\x16.chord.v1.LoginRequest\x1a\x17.chord.v1.LoginResponse\x12;\n" +
 	"\x06Access\x12\x17.chord.v1.AccessRequest\x1a\x18.chord.v1.AccessResponse\x12;\n" +
-	"\x06Revoke\x12\x17.chord.v1.RevokeRequest\x1a\x18.chord.v1.RevokeResponseB1Z/github.com/chordkv/chord/proto/chord/v1;chordv1b\x06proto3"
+	"\x06Revoke\x12\x17.chord.v1.RevokeRequest\x1a\x18.chord.v1.RevokeResponse2_\n" +
+	"\x11RevocationService\x12J\n" +
+	"\vRevocations\x12\x1c.chord.v1.RevocationsRequest\x1a\x1d.chord.v1.RevocationsResponseB1Z/github.com/chordkv/chord/proto/chord/v1;chordv1b\x06proto3"
 
 var (
 	file_chord_v1_access_proto_rawDescOnce sync.Once
@@ -554,37 +648,42 @@ func file_chord_v1_access_proto_rawDescGZIP() []byte {
 	return file_chord_v1_access_proto_rawDescData
 }
 
-var file_chord_v1_access_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_chord_v1_access_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_chord_v1_access_proto_goTypes = []any{
-	(*EnterRequest)(nil),   // 0: chord.v1.EnterRequest
-	(*EnterResponse)(nil),  // 1: chord.v1.EnterResponse
-	(*LoginRequest)(nil),   // 2: chord.v1.LoginRequest
-	(*LoginResponse)(nil),  // 3: chord.v1.LoginResponse
-	(*AccessRequest)(nil),  // 4: chord.v1.AccessRequest
-	(*AccessResponse)(nil), // 5: chord.v1.AccessResponse
-	(*Visitor)(nil),        // 6: chord.v1.Visitor
-	(*Revocation)(nil),     // 7: chord.v1.Revocation
-	(*RevokeRequest)(nil),  // 8: chord.v1.RevokeRequest
-	(*RevokeResponse)(nil), // 9: chord.v1.RevokeResponse
+	(*EnterRequest)(nil),        // 0: chord.v1.EnterRequest
+	(*EnterResponse)(nil),       // 1: chord.v1.EnterResponse
+	(*LoginRequest)(nil),        // 2: chord.v1.LoginRequest
+	(*LoginResponse)(nil),       // 3: chord.v1.LoginResponse
+	(*AccessRequest)(nil),       // 4: chord.v1.AccessRequest
+	(*AccessResponse)(nil),      // 5: chord.v1.AccessResponse
+	(*Visitor)(nil),             // 6: chord.v1.Visitor
+	(*Revocation)(nil),          // 7: chord.v1.Revocation
+	(*RevokeRequest)(nil),       // 8: chord.v1.RevokeRequest
+	(*RevokeResponse)(nil),      // 9: chord.v1.RevokeResponse
+	(*RevocationsRequest)(nil),  // 10: chord.v1.RevocationsRequest
+	(*RevocationsResponse)(nil), // 11: chord.v1.RevocationsResponse
 }
 var file_chord_v1_access_proto_depIdxs = []int32{
-	6, // 0: chord.v1.AccessResponse.visitors:type_name -> chord.v1.Visitor
-	7, // 1: chord.v1.AccessResponse.revocations:type_name -> chord.v1.Revocation
-	7, // 2: chord.v1.RevokeRequest.revocation:type_name -> chord.v1.Revocation
-	7, // 3: chord.v1.RevokeResponse.revocations:type_name -> chord.v1.Revocation
-	0, // 4: chord.v1.AccessService.Enter:input_type -> chord.v1.EnterRequest
-	2, // 5: chord.v1.AccessService.Login:input_type -> chord.v1.LoginRequest
-	4, // 6: chord.v1.AccessService.Access:input_type -> chord.v1.AccessRequest
-	8, // 7: chord.v1.AccessService.Revoke:input_type -> chord.v1.RevokeRequest
-	1, // 8: chord.v1.AccessService.Enter:output_type -> chord.v1.EnterResponse
-	3, // 9: chord.v1.AccessService.Login:output_type -> chord.v1.LoginResponse
-	5, // 10: chord.v1.AccessService.Access:output_type -> chord.v1.AccessResponse
-	9, // 11: chord.v1.AccessService.Revoke:output_type -> chord.v1.RevokeResponse
-	8, // [8:12] is the sub-list for method output_type
-	4, // [4:8] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	6,  // 0: chord.v1.AccessResponse.visitors:type_name -> chord.v1.Visitor
+	7,  // 1: chord.v1.AccessResponse.revocations:type_name -> chord.v1.Revocation
+	7,  // 2: chord.v1.RevokeRequest.revocation:type_name -> chord.v1.Revocation
+	7,  // 3: chord.v1.RevokeResponse.revocations:type_name -> chord.v1.Revocation
+	7,  // 4: chord.v1.RevocationsResponse.revocations:type_name -> chord.v1.Revocation
+	0,  // 5: chord.v1.AccessService.Enter:input_type -> chord.v1.EnterRequest
+	2,  // 6: chord.v1.AccessService.Login:input_type -> chord.v1.LoginRequest
+	4,  // 7: chord.v1.AccessService.Access:input_type -> chord.v1.AccessRequest
+	8,  // 8: chord.v1.AccessService.Revoke:input_type -> chord.v1.RevokeRequest
+	10, // 9: chord.v1.RevocationService.Revocations:input_type -> chord.v1.RevocationsRequest
+	1,  // 10: chord.v1.AccessService.Enter:output_type -> chord.v1.EnterResponse
+	3,  // 11: chord.v1.AccessService.Login:output_type -> chord.v1.LoginResponse
+	5,  // 12: chord.v1.AccessService.Access:output_type -> chord.v1.AccessResponse
+	9,  // 13: chord.v1.AccessService.Revoke:output_type -> chord.v1.RevokeResponse
+	11, // 14: chord.v1.RevocationService.Revocations:output_type -> chord.v1.RevocationsResponse
+	10, // [10:15] is the sub-list for method output_type
+	5,  // [5:10] is the sub-list for method input_type
+	5,  // [5:5] is the sub-list for extension type_name
+	5,  // [5:5] is the sub-list for extension extendee
+	0,  // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_chord_v1_access_proto_init() }
@@ -598,9 +697,9 @@ func file_chord_v1_access_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chord_v1_access_proto_rawDesc), len(file_chord_v1_access_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   12,
 			NumExtensions: 0,
-			NumServices:   1,
+			NumServices:   2,
 		},
 		GoTypes:           file_chord_v1_access_proto_goTypes,
 		DependencyIndexes: file_chord_v1_access_proto_depIdxs,

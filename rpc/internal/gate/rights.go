@@ -111,6 +111,8 @@ var rights = map[string]roles{
 	chordv1.AccessService_Access_FullMethodName: operators,
 	chordv1.AccessService_Revoke_FullMethodName: operators | audited,
 
+	chordv1.RevocationService_Revocations_FullMethodName: processes,
+
 	healthv1.Health_Check_FullMethodName: users,
 	healthv1.Health_Watch_FullMethodName: users,
 	healthv1.Health_List_FullMethodName:  users,

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/contract"
+	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 )
 
 // Links is what a server's incoming side needs from its outgoing side to handle partial network faults; see package
@@ -22,6 +23,8 @@ type Links interface {
 	CheckDestination(ctx context.Context, addr string) error
 	// Bridge opens a connection to the server at addr on behalf of another server.
 	Bridge(ctx context.Context, addr string) (net.Conn, error)
+	// Revocations asks the server at addr for its copy of the revocation list.
+	Revocations(ctx context.Context, addr string) (*chordv1.RevocationsResponse, error)
 	// EnableRelaying lets this server call guests. If it is a guest itself, it starts to register at relays.
 	EnableRelaying(contract.RelayHooks) Relaying
 	// Busy reports that this server takes part in a slow transfer, which may fill its link. It never blocks.

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/node"
+	chordv1 "github.com/chordkv/chord/proto/chord/v1"
+	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/access"
 	"github.com/chordkv/chord/rpc/internal/client"
 )
@@ -16,10 +18,19 @@ import (
 // revoking a name repeatedly does not make it grow.
 const revokedKey = access.Reserved + "revoked"
 
+// A revocation must take effect everywhere within 10 seconds, but the owner of the list must not be called by all
+// servers. Only the servers that have the owner in a successor list read the key. Each other server asks the next hop of
+// a lookup for its copy. Every hop is closer to the key, so the servers form a tree of depth O(log N). A copy carries
+// its age, so ages do not add up along the way. A server whose next hop fails, or runs an older build, reads the key.
+
 const (
-	// revocationPoll is how often each server reads the list, so that a revocation takes effect everywhere within 10
-	// seconds.
-	revocationPoll = 9 * time.Second
+	// revocationPoll is the age at which a server refreshes its copy of the list. A copy of half that age is refreshed
+	// when another server asks for it, so that the whole tree soon shares one read.
+	revocationPoll = 8 * time.Second
+	// nextHopUntil is the age of its copy up to which a server waits for the next hop. It leaves a second to read the key.
+	nextHopUntil = 9 * time.Second
+	// deniedHopPause spares the audit log of a next hop that runs an older build, and so denies the request.
+	deniedHopPause = 10 * time.Minute
 	// firstRevocationPoll is the interval until the first read succeeds. It is short, because tokens may have been
 	// revoked while the server was down.
 	firstRevocationPoll = 100 * time.Millisecond
@@ -27,35 +38,114 @@ const (
 	maxRevokeTries = 10
 )
 
+// revocationCopy is the revocation list as it was at some time.
+type revocationCopy struct {
+	list []access.Revocation
+	at   time.Time // zero if other servers must not rely on the copy
+}
+
 // syncRevocations polls the revocation list until the server stops, and closes connections whose tokens are no longer
 // valid. While the list is unavailable, the last known list applies.
 func (s *Server) syncRevocations() {
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
-	s.tasks.Go(func() {
-		<-s.stopping
-		cancel()
-	})
-	pause := firstRevocationPoll
-	tick := time.NewTicker(pause)
-	defer tick.Stop()
-	for {
-		if p, err := s.process(); err == nil {
-			if list, _, err := s.readRevocations(ctx, p); err == nil {
-				s.opts.Access.Revoke(list)
-				if pause != revocationPoll {
-					pause = revocationPoll
-					tick.Reset(pause)
-				}
-			}
+	for pause := firstRevocationPoll; ; {
+		since := time.Now()
+		recent, err := s.recentRevocations(s.running)
+		if err == nil {
+			pause = revocationPoll
+		}
+		if !recent.at.IsZero() {
+			since = recent.at
 		}
 		s.opts.Access.Sweep()
-		select {
-		case <-tick.C:
-		case <-s.stopping:
+		if client.Pause(s.running, pause-time.Since(since)) != nil {
 			return
 		}
 	}
+}
+
+// recentRevocations returns this server's copy of the list, which it refreshes and applies if necessary.
+func (s *Server) recentRevocations(ctx context.Context) (revocationCopy, error) {
+	p, err := s.process()
+	if err != nil {
+		return revocationCopy{}, err
+	}
+	if err := s.refreshing.Acquire(ctx, 1); err != nil {
+		return revocationCopy{}, err
+	}
+	defer s.refreshing.Release(1)
+	now := time.Now()
+	if node.Elapsed(s.revoked.at, now) < revocationPoll/2 {
+		return s.revoked, nil
+	}
+	var fresh revocationCopy
+	online := s.online(p)
+	if online {
+		fresh = s.askNextHop(ctx, p)
+	}
+	if fresh.at.IsZero() {
+		if fresh.list, _, err = s.readRevocations(ctx, p); err != nil {
+			return revocationCopy{}, err
+		}
+		if online && s.online(p) {
+			fresh.at = now
+		}
+	}
+	s.revoked = fresh
+	s.opts.Access.Revoke(fresh.list)
+	return fresh, nil
+}
+
+// online reports whether the server reads the ring's list, rather than the copy of a peer that works offline.
+func (s *Server) online(p *process) bool {
+	offline := s.offline.Load()
+	return p.Ready() && (offline == nil || (*offline).Idle())
+}
+
+// askNextHop returns the copy of the next server on the way to the list's key. The result is zero if this server has to
+// read the key. The caller holds s.refreshing.
+func (s *Server) askNextHop(ctx context.Context, p *process) revocationCopy {
+	left := nextHopUntil - node.Elapsed(s.revoked.at, time.Now())
+	if s.links == nil || left <= 0 || time.Since(s.hopDenied) < deniedHopPause {
+		return revocationCopy{}
+	}
+	step, err := p.Route(ring.ID{}, p.Placement().Of([]byte(revokedKey)), nil)
+	if err != nil || step.Covered || len(step.Nodes) == 0 {
+		return revocationCopy{}
+	}
+	ctx, cancel := context.WithTimeout(ctx, left)
+	defer cancel()
+	asked := time.Now()
+	m, err := s.links.Revocations(ctx, step.Nodes[0].Addr)
+	if errors.Is(err, access.ErrDenied) {
+		s.hopDenied = asked
+	}
+	if err != nil {
+		return revocationCopy{}
+	}
+	theirs := revocationCopy{at: asked.Add(-time.Duration(m.GetAgeMs()) * time.Millisecond)}
+	for _, r := range m.GetRevocations() {
+		theirs.list = append(theirs.list, revocationFromProto(r))
+	}
+	return theirs
+}
+
+type revocationService struct {
+	chordv1.UnimplementedRevocationServiceServer
+	s *Server
+}
+
+// Revocations returns this server's copy of the list to a server that is farther from the key.
+func (r revocationService) Revocations(ctx context.Context, _ *chordv1.RevocationsRequest) (*chordv1.RevocationsResponse, error) {
+	arrived := time.Now()
+	recent, err := r.s.recentRevocations(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if recent.at.IsZero() {
+		return nil, node.ErrNotReady
+	}
+	age := max(arrived.Sub(recent.at), 0)
+	return &chordv1.RevocationsResponse{Revocations: revocationsToProto(recent.list), AgeMs: uint32(age.Milliseconds())}, nil
 }
 
 // readRevocations returns the ring's revocation list, and the result of the read for use in a compare-and-set.

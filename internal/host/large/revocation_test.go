@@ -1,0 +1,73 @@
+package large
+
+import (
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/chordkv/chord/internal/host"
+	"github.com/chordkv/chord/internal/testutil/memnet"
+	"github.com/chordkv/chord/internal/testutil/testtier"
+	chordv1 "github.com/chordkv/chord/proto/chord/v1"
+	"github.com/chordkv/chord/rpc"
+	"github.com/chordkv/chord/rpc/access"
+)
+
+// A revocation takes effect on all servers within 10 seconds, although most get the list from another server. That also
+// holds while one of those hangs.
+func TestRevocationReachesAllServers(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := found(t, testtier.Pick(8, 24), func() host.Config {
+			cfg := host.DefaultConfig()
+			cfg.VNodes, cfg.Successors, cfg.Gossip = 1, 3, host.Off
+			return cfg
+		})
+		idle := c.measure(20*time.Second, nil, func() {})
+		if idle.methods["RevocationService/Revocations"] < float64(len(c.servers))/2 {
+			t.Errorf("the servers read the list themselves: %v", idle)
+		}
+		for round := range testtier.Pick(2, len(c.servers)) {
+			hung := len(c.servers) - 1 - round
+			c.revoke(fmt.Sprint("client", round), (hung+1)%len(c.servers), hung)
+			time.Sleep(3300 * time.Millisecond) // the next revocation falls into another phase of the polls
+		}
+	})
+}
+
+// revoke connects a client to each server, revokes its token at one server, and then cuts off another.
+func (c *cluster) revoke(name string, at, hung int) {
+	token := c.token(access.Grant{Role: access.Client, Name: name, All: access.ReadAll})
+	var clients []*redisConn
+	for i := range c.servers {
+		if i != hung {
+			r := c.redis(i)
+			defer r.Close()
+			r.do("AUTH " + token.Text())
+			clients = append(clients, r)
+		}
+	}
+	conn, err := rpc.NewConn(c.servers[at].cfg.Listen, rpc.WithPass(c.operator.Pass())...)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	defer conn.Close()
+	began := time.Now()
+	request := &chordv1.RevokeRequest{Revocation: &chordv1.Revocation{Name: "client:" + name}}
+	if _, err := chordv1.NewAccessServiceClient(conn).Revoke(c.t.Context(), request); err != nil {
+		c.t.Fatal(err)
+	}
+	c.servers[hung].host.SetUplink(memnet.Link{Down: true})
+	defer c.servers[hung].host.SetUplink(memnet.Link{})
+	var waiting sync.WaitGroup
+	for _, r := range clients {
+		waiting.Go(func() {
+			_ = r.SetReadDeadline(began.Add(time.Minute)) // never fails
+			_, _ = r.replies.ReadString(0)                // until the server closes the connection
+			if took := time.Since(began); took > 10*time.Second {
+				c.t.Errorf("%s has disconnected %s after %v", r.RemoteAddr(), name, took)
+			}
+		})
+	}
+	waiting.Wait()
+}
