@@ -277,3 +277,38 @@ func TestLookupWhereAllHeardOfAreDead(t *testing.T) {
 		}
 	})
 }
+
+// With a complete routing table, a server refreshes its fingers without RPCs. It looks them up if that table contradicts
+// its successor list.
+func TestFingersFromRoutingTable(t *testing.T) {
+	cfg := hearsayOnly()
+	cfg.FixFingersInterval, cfg.RepairInterval, cfg.Successors = time.Second, time.Hour, 3
+	inCluster(t, 76, cfg, func(c *cluster) {
+		procs := c.bootstrap(16, 1)
+		c.converge(10 * time.Second)
+		hearAll := func(p *process) {
+			for _, other := range c.all() {
+				p.HearAlive(c.t.Context(), other.Nodes())
+			}
+		}
+		callsInMinute := func() int {
+			before := c.callsMade()
+			time.Sleep(time.Minute)
+			return c.callsMade() - before
+		}
+		tell(procs, hearAll)
+		time.Sleep(10 * time.Second)
+		tell(procs, hearAll) // each report makes the server refresh its fingers
+		if calls := callsInMinute(); calls > 0 {
+			c.t.Errorf("got %d RPCs, want none", calls)
+		}
+		asker := procs[0].Status().Nodes[0]
+		if len(asker.Fingers) == 0 {
+			c.t.Errorf("%v has no fingers", asker.View.Self)
+		}
+		procs[0].HearAlive(c.t.Context(), []ring.Ref{{ID: asker.View.Succs[0].ID.Next(), Addr: procs[1].addr}})
+		if callsInMinute() == 0 {
+			c.t.Error("the server relies on a routing table that contradicts its successor list")
+		}
+	})
+}

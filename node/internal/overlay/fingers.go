@@ -2,7 +2,10 @@ package overlay
 
 import (
 	"context"
+	"slices"
 	"time"
+
+	"github.com/chordkv/chord/ring"
 )
 
 // FixFinger is fix_fingers in [ToN] Fig. 6. It refreshes one finger, and returns how long to wait before the next call.
@@ -31,13 +34,9 @@ func (n *Node) FixFinger(ctx context.Context) time.Duration {
 		n.finishPass(ctx)
 		return pause
 	}
-	owner, err := n.fingerOwner(ctx, target)
+	finger, err := n.findFinger(ctx, target)
 	if err != nil {
 		return interval
-	}
-	finger := owner.Self
-	if n.overlay.usesProximity() {
-		finger = n.chooseFinger(ctx, n.candidates(owner))
 	}
 	more := n.setFinger(cursor, finger)
 	if !more {
@@ -45,6 +44,33 @@ func (n *Node) FixFinger(ctx context.Context) time.Duration {
 		return pause
 	}
 	return interval
+}
+
+// findFinger returns the finger for the interval that begins at start.
+//
+// Deviation: [ToN] looks up every finger. That would connect a server to most others, although a complete routing table
+// already names the candidates, and gossip measures their round-trip times.
+func (n *Node) findFinger(ctx context.Context, start ring.ID) (ring.Ref, error) {
+	if n.trustsRoster() {
+		if owner, ok := n.overlay.presumedView(start); ok && !n.overlay.Suspected(owner.Self) {
+			return n.fastest(n.candidates(owner)), nil
+		}
+	}
+	owner, err := n.fingerOwner(ctx, start)
+	if err != nil || !n.overlay.usesProximity() {
+		return owner.Self, err
+	}
+	return n.chooseFinger(ctx, n.candidates(owner)), nil
+}
+
+// trustsRoster reports whether the routing table may replace the RPCs of fix_fingers. The table cannot know that gossip
+// has missed some servers, so it must also agree with n's successor list, which does not depend on gossip.
+func (n *Node) trustsRoster() bool {
+	if n.overlay.Config.PlainMaintenance || n.overlay.Rules != nil {
+		return false
+	}
+	presumed, ok := n.overlay.presumedView(n.Self.ID)
+	return ok && slices.Equal(presumed.Succs, n.Snap.Load().View.Succs)
 }
 
 // stablePassEvery is how many passes over the fingers become one in a stable ring.
@@ -72,7 +98,7 @@ func (n *Node) skipPass() bool {
 // be next hops too.
 func (n *Node) finishPass(ctx context.Context) {
 	n.stablePasses.Add(1)
-	if n.overlay.usesProximity() {
+	if n.overlay.usesProximity() && !n.trustsRoster() {
 		n.measureUnknown(ctx, n.Snap.Load().View.Succs)
 	}
 }

@@ -92,16 +92,25 @@ func (r *Roster) from(at, direction, n int) []ring.Ref {
 // Presumed returns the virtual nodes whose servers store the keys at id according to gossip, starting with the owner.
 // It returns nil if this server knows that its list of virtual nodes is incomplete.
 func (o *Overlay) Presumed(id ring.ID) (group []ring.Ref) {
-	most := 1 + o.Config.Successors // the owner chooses the replica set among this many virtual nodes
+	owner, ok := o.presumedView(id)
+	if !ok {
+		return nil
+	}
+	return owner.Group(o.Config.Replicas)
+}
+
+// presumedView returns the owner of id and its successor list according to gossip. ok is false if Presumed returns nil.
+func (o *Overlay) presumedView(id ring.ID) (owner ring.View, ok bool) {
+	most := 1 + o.Config.Successors
 	nodes := o.Contacts.Consult(func(r *Roster, id ring.ID) []ring.Ref { return r.Following(id, most) }, id)
 	if len(nodes) == 0 {
-		return nil
+		return ring.View{}, false
 	}
 	for _, n := range o.Nodes {
 		nodes = append(nodes, n.Self)
 	}
 	slices.SortFunc(nodes, func(a, b ring.Ref) int { return ring.Distance(id, a.ID).Compare(ring.Distance(id, b.ID)) })
-	return ring.View{Self: nodes[0], Succs: nodes[1:min(most, len(nodes))]}.Group(o.Config.Replicas)
+	return ring.View{Self: nodes[0], Succs: nodes[1:min(most, len(nodes))]}, true
 }
 
 // stableRounds is the number of stabilization rounds without a change after which a node's neighbors count as stable.
