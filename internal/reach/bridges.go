@@ -20,7 +20,12 @@ const fewBridges = 3
 // A bridge may itself be bridged, in which case the connections nest. Two servers can therefore reach each other
 // whenever any chain of working links connects them. Otherwise a server might reach a key's replicas but not its owner,
 // and could then neither serve the key nor forward requests to the owner.
-func (t *Table) bridges(p *peer) []string { return t.usable(t.ring.Bridges(p.addr), p) }
+func (t *Table) bridges(p *peer) []string {
+	if t.crashed(p) {
+		return nil
+	}
+	return t.usable(t.ring.Bridges(p.addr), p)
+}
 
 // searchBridges returns the servers that a search asks for a bridge to p. If the candidates are arbitrary servers,
 // which are unlikely to know p, it returns only one, because most silent peers have simply stopped. The probes during

@@ -42,6 +42,7 @@
 //	search.go      the probes and checks of a search
 //	bridges.go     the choice of bridges
 //	probe.go       probing a peer during an outage
+//	crash.go       no bridges to a peer that has crashed
 //	admit.go       refusing calls from a peer that is down
 //	mutant*.go     deliberate bugs that the tests must detect
 package reach

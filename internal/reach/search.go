@@ -35,12 +35,26 @@ func (t *Table) startSearch(p *peer) {
 	s := &search{since: p.silence.since}
 	p.silence.search = s
 	s.broken = !t.canBridge(p.route.Via, p)
-	routes := append([]string{""}, t.searchBridges(p)...)
-	if !s.broken && !slices.Contains(routes, p.route.Via) { // the choice of bridges changes in a large ring
-		routes = append(routes, p.route.Via)
+	t.probe(p, "", func(a Answer) { t.searched(p, s, "", a) })
+	if !p.reportedDead || p.route.State != Direct {
+		t.askBridges(p, s)
+		return
 	}
-	for i, via := range routes {
-		if i <= firstBridges || via == p.route.Via {
+	t.after(p, t.step(p), func() {
+		if !s.broken && t.needsBridge(p, s) { // otherwise the peer has crashed; see crash.go
+			t.askBridges(p, s)
+		}
+	})
+}
+
+// askBridges begins the part of a search that involves other servers.
+func (t *Table) askBridges(p *peer, s *search) {
+	bridges := t.searchBridges(p)
+	if !s.broken && p.route.Via != "" && !slices.Contains(bridges, p.route.Via) { // the choice of bridges changes in a large ring
+		bridges = append(bridges, p.route.Via)
+	}
+	for i, via := range bridges {
+		if i < firstBridges || via == p.route.Via {
 			t.probe(p, via, func(a Answer) { t.searched(p, s, via, a) })
 		} else {
 			t.check(p, via, func() { t.checked(p, s, via) })

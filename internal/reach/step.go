@@ -24,6 +24,7 @@ func (t *Table) Answered(addr string, roundTrip time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	p := t.peer(addr)
+	p.reportedDead = false // the report may have concerned a former server at the address
 	roundTrip = min(max(roundTrip, 1), 2*maxStep)
 	t.noteQueue(p, roundTrip)
 	first := p.roundTrip == 0

@@ -42,6 +42,8 @@ type peer struct {
 	busyUntil    time.Duration // until then, a slow transfer may fill a link on the way; see Busy
 	queuedUntil  time.Duration // until then, that link's queue makes the steps long
 
+	reportedDead bool // see Gossiped
+
 	silence      *silence // nil while no response is outstanding
 	afterFailure *search  // the search that a failed connection attempt has started
 	outage       outage   // while the route is not usable

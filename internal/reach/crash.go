@@ -1,0 +1,20 @@
+package reach
+
+// A server whose port refuses connections, and that gossip reports as dead, has crashed, so no bridge can reach it.
+// Neither sign is enough by itself. A firewall can refuse connections on a single link, and gossip asks only a few
+// servers before it reports a death.
+
+// Gossiped records whether gossip reports the peer as dead.
+func (t *Table) Gossiped(addr string, dead bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if dead || t.peers[addr] != nil {
+		t.peer(addr).reportedDead = dead
+	}
+}
+
+// crashed reports whether it is pointless to try bridges to a peer that is down.
+func (t *Table) crashed(p *peer) bool {
+	refuses := p.outage.rejected != 0 && !p.outage.restarted()
+	return p.reportedDead && refuses && !p.outage.calling(t.net.Now())
+}

@@ -1,0 +1,63 @@
+package reach_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/chordkv/chord/internal/reach"
+)
+
+// callFor calls the peer ten times a second.
+func (n *network) callFor(peer string, d time.Duration) {
+	for range d / (100 * ms) {
+		n.call(peer)
+		n.run(100 * ms)
+	}
+}
+
+func TestCrashStartsNoSearchForBridges(t *testing.T) {
+	n := newNetwork(t, ms)
+	for _, via := range []string{"", "b", "c"} {
+		n.rejected[path{"a", via}] = true
+	}
+	n.Gossiped("a", true)
+	n.callFor("a", 10*time.Second)
+	if got := n.Route("a").State; got != reach.Down || n.bridged > 0 {
+		t.Errorf("got %v after %d probes through bridges, want down after none", got, n.bridged)
+	}
+	n.rejected[path{"a", ""}] = false
+	n.callFor("a", time.Second)
+	if got := n.Route("a"); got != (reach.Route{}) {
+		t.Errorf("after a restart: got %v, want the direct route", got)
+	}
+}
+
+// A cut link is bridged unless both signs of a crash are present.
+func TestBridgeDespiteOneSignOfCrash(t *testing.T) {
+	for name, cut := range map[string]func(n *network){
+		"refused": func(n *network) { n.rejected[path{"a", ""}] = true },
+		"reported dead": func(n *network) {
+			n.silent[path{"a", ""}] = true
+			n.Gossiped("a", true)
+		},
+		"the report was wrong": func(n *network) {
+			n.rejected[path{"a", ""}] = true
+			n.Gossiped("a", true)
+			n.callFor("a", time.Second)
+			n.Gossiped("a", false)
+		},
+		"the peer calls": func(n *network) {
+			n.rejected[path{"a", ""}] = true
+			n.Gossiped("a", true)
+			n.callFor("a", time.Second)
+			n.Admit("a")
+		},
+	} {
+		n := newNetwork(t, ms)
+		cut(n)
+		n.callFor("a", 3*time.Second)
+		if got := n.Route("a").State; got != reach.Bridged {
+			t.Errorf("%s: got %v, want bridged", name, got)
+		}
+	}
+}
