@@ -42,7 +42,9 @@ func (p *process) newReach() *reach.Table {
 func (p *process) connectionLost(addr string) {
 	if !p.standing.shuttingDown() {
 		p.core.HearLost(addr)
-		p.upgrade.Hint(addr)
+		if !p.gossipShowsOldServers() { // the tracker would keep calling a server that has crashed
+			p.upgrade.Hint(addr)
+		}
 		p.missed(addr)
 	}
 }

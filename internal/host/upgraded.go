@@ -33,12 +33,23 @@ func (p *process) watchReleases(events *node.Events) {
 	next := events.NeighborsChanged
 	events.NeighborsChanged = func(before, after ring.View) {
 		next(before, after)
-		for _, r := range append([]ring.Ref{after.Pred}, after.Succs...) {
+		succs := after.Succs
+		if p.gossipShowsOldServers() {
+			succs = succs[:min(len(succs), 1)]
+		}
+		for _, r := range append([]ring.Ref{after.Pred}, succs...) {
 			if r.Addr != "" && r.Addr != p.local.Addr && r != before.Pred && !slices.Contains(before.Succs, r) {
 				p.upgrade.Hint(r.Addr)
 			}
 		}
 	}
+}
+
+// gossipShowsOldServers reports whether the tracker only has to notice an old server that enters the ring, and hears of
+// that by gossip. If the old server does not gossip, its nearest neighbors still check it.
+func (p *process) gossipShowsOldServers() bool {
+	step := p.upgrade.Step()
+	return p.gossipListener != nil && p.upgrade.Complete() && step.Stable() && step.Format() == dataformat.Current
 }
 
 // checkUpgrade lets the first Redis commands run at the owner and in the current data format, if all servers support
