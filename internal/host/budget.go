@@ -2,12 +2,32 @@ package host
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"math"
+	"math/bits"
+	"os"
+	"path/filepath"
+	"runtime/debug"
+	"strconv"
+	"strings"
 	"sync"
+	"sync/atomic"
+	"time"
 
+	"github.com/KimMachineGun/automemlimit/memlimit"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/procfs"
+	"github.com/rs/zerolog"
+
+	"github.com/chordkv/chord/internal/base/connlimit"
 	"github.com/chordkv/chord/internal/base/platform"
+	"github.com/chordkv/chord/internal/dataformat"
+	"github.com/chordkv/chord/internal/host/telemetry"
+	"github.com/chordkv/chord/internal/load"
 	"github.com/chordkv/chord/node/store"
+	chordv1 "github.com/chordkv/chord/proto/chord/v1"
+	"github.com/chordkv/chord/rpc/door"
 )
 
 // budget divides a server's memory and open files. Everything that grows with clients or records has a share, so the
@@ -110,4 +130,218 @@ func (c Config) capacity() *store.Capacity {
 		return store.NewCapacity(int64(c.MaxMemory))
 	}
 	return defaultCapacity()
+}
+
+// Memory returns the bytes of memory available to this program: the smallest of physical memory, the cgroup limits,
+// GOMEMLIMIT and the limit of a 32-bit program. It returns 0 if none of them is known.
+func Memory() int64 {
+	if set := userLimit(); set != math.MaxInt64 {
+		return min(set, cmp.Or(machineMemory(), math.MaxInt64))
+	}
+	return machineMemory()
+}
+
+// userLimit is GOMEMLIMIT, or what the program has set before its first process.
+var userLimit = sync.OnceValue(func() int64 { return debug.SetMemoryLimit(-1) })
+
+var machineMemory = sync.OnceValue(func() int64 {
+	least := uint64(platform.MaxMemory())
+	for _, limit := range []memlimit.Provider{memlimit.FromSystem, memlimit.FromCgroup, cgroupMemoryHigh} {
+		if bytes, err := limit(); err == nil {
+			least = min(least, bytes)
+		}
+	}
+	if least == math.MaxInt64 {
+		return 0
+	}
+	return int64(least)
+})
+
+// cgroupMemoryHigh returns the lowest memory.high that applies to this process, or math.MaxInt64 if there is none.
+// systemd's MemoryHigh= sets this cgroup v2 limit, above which the kernel throttles the process. Package memlimit only
+// reads memory.max.
+func cgroupMemoryHigh() (uint64, error) {
+	cgroups, err := os.ReadFile("/proc/self/cgroup")
+	if err != nil {
+		return 0, err
+	}
+	mounts, err := procfs.GetMounts()
+	if err != nil {
+		return 0, err
+	}
+	return memoryHigh(string(cgroups), mounts), nil
+}
+
+// memoryHigh returns the lowest memory.high of a process's cgroup and its visible ancestors. cgroups is the content of
+// /proc/PID/cgroup.
+func memoryHigh(cgroups string, mounts []*procfs.MountInfo) uint64 {
+	lowest := uint64(math.MaxInt64)
+	for line := range strings.Lines(cgroups) {
+		group, v2 := strings.CutPrefix(strings.TrimSpace(line), "0::")
+		if !v2 {
+			continue
+		}
+		for _, m := range mounts {
+			dir, err := filepath.Rel(m.Root, group) // a container may mount only its own subtree
+			if m.FSType != "cgroup2" || err != nil || !filepath.IsLocal(dir) {
+				continue
+			}
+			for ; ; dir = filepath.Dir(dir) {
+				text, _ := os.ReadFile(filepath.Join(m.MountPoint, dir, "memory.high")) // missing or "max": no limit
+				if limit, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64); err == nil {
+					lowest = min(lowest, limit)
+				}
+				if dir == "." {
+					break
+				}
+			}
+		}
+	}
+	return lowest
+}
+
+const (
+	memoryInterval = 500 * time.Millisecond
+	// memoryReserve is the part of the machine's memory below which there is hardly any left.
+	memoryReserve = 16
+	// freeMemoryInterval is the time between attempts to return free heap memory to a machine that is short of it.
+	freeMemoryInterval = 10 * time.Second
+)
+
+// watchMemory has writes refused while the machine is short of memory, until ctx ends: other programs take some too,
+// and several processes that each have their share may have more than there is. Where nothing tells, nothing is
+// refused.
+func watchMemory(ctx context.Context, capacity *store.Capacity, log zerolog.Logger) {
+	machine, err := procfs.NewDefaultFS()
+	if err != nil || capacity == nil {
+		return
+	}
+	var lastFreed time.Time
+	for sleepFor(ctx, memoryInterval) {
+		info, err := machine.Meminfo()
+		if err != nil {
+			return
+		}
+		short := isShort(info)
+		if capacity.SetShort(short) {
+			message := "the machine has enough available memory again; accepting writes"
+			if short {
+				message = "the machine is nearly out of memory; rejecting writes"
+			}
+			log.Warn().Bool("short", short).Msg(message)
+		}
+		if short && time.Since(lastFreed) > freeMemoryInterval {
+			debug.FreeOSMemory()
+			lastFreed = time.Now()
+		}
+	}
+}
+
+func isShort(info procfs.Meminfo) bool {
+	return info.MemTotal != nil && info.MemAvailable != nil && *info.MemAvailable < *info.MemTotal/memoryReserve
+}
+
+// limits returns the size limits of a server. A default applies only once the ring uses data format 9, and only as far
+// as the server's memory allows. Any other setting always applies.
+func (c Config) limits(b budget) dataformat.Limits {
+	set := dataformat.Sizes{Key: c.MaxKeyBytes, Value: c.MaxValueBytes}
+	l := dataformat.Limits{Format8: set, Format9: set, Affordable: set.Value}
+	if !c.FixedKeyLimit && set.Key == dataformat.KeyBytes9 {
+		l.Format8.Key = dataformat.KeyBytes8
+	}
+	if !c.FixedValueLimit && set.Value == dataformat.ValueBytes9 {
+		// A power of two gives servers with about the same memory the same limit.
+		l.Format8.Value, l.Affordable = dataformat.ValueBytes8, 1<<(bits.Len(uint(b.value))-1)
+	}
+	return l
+}
+
+// doorMemory returns the budgets of the Redis and memcached clients. They count actual bytes, and exceed their shares of
+// the memory only as far as a single value of the largest size needs.
+func (p *process) doorMemory() *door.Memory {
+	const (
+		slack        = 1 << 20 // for the rest of the value's command or message
+		bufferCopies = 2       // a subscriber may fill half of the budget for unread replies
+		readCopies   = 6       // one client may use 5/8 of the budget, and a command needs up to three copies
+	)
+	reads := p.budget.reads
+	if p.cfg.Store == StoreMemory { // the records take 40% of the memory
+		reads /= 2
+	}
+	value := p.upgrade.Limits().Affordable
+	return door.NewMemoryWithReads(int64(max(p.budget.frontends, bufferCopies*value+slack)), int64(max(reads, 16<<20, readCopies*value)))
+}
+
+// refusalAge is how long a server reports that it has refused a client.
+const refusalAge = time.Minute
+
+// connectionLimit limits the connections of the clients of all ports together.
+type connectionLimit struct {
+	*connlimit.Budget
+	refused  atomic.Uint64 // clients, because of any limit on connections
+	log      zerolog.Logger
+	throttle telemetry.Throttle
+}
+
+func newConnectionLimit(conns int, log zerolog.Logger) *connectionLimit {
+	c := &connectionLimit{log: log}
+	c.Budget = connlimit.New(conns, c.reportRefusal)
+	return c
+}
+
+func (c *connectionLimit) reportRefusal() {
+	c.refused.Add(1)
+	c.throttle.Do("connections", func() {
+		open, _ := c.Usage()
+		c.log.Warn().Int("connections", open).Int("limit", c.Limit()).
+			Msg("refusing clients because there are too many connections; run chord doctor")
+	})
+}
+
+func (c *connectionLimit) status() *chordv1.ConnectionStatus {
+	open, lastRefusal := c.Usage()
+	return &chordv1.ConnectionStatus{
+		Open: uint32(open), Limit: uint32(c.Limit()), Refusing: time.Since(lastRefusal) < refusalAge,
+	}
+}
+
+func (c *connectionLimit) metric() prometheus.Collector {
+	return prometheus.NewCounterFunc(prometheus.CounterOpts{
+		Name: "chord_refused_clients_total",
+		Help: "Clients refused on any port because the server, or the name of their token, had too many connections.",
+	}, func() float64 { return float64(c.refused.Load()) })
+}
+
+// longestRoundTrip returns the round-trip time to the farthest server. It prefers gossip's list, because the time of a
+// server that is down consists of timeouts.
+func (p *process) longestRoundTrip() (longest time.Duration) {
+	var addrs []string
+	for _, m := range p.gossiper.alive() {
+		addrs = append(addrs, m.Addr)
+	}
+	if len(addrs) == 0 {
+		addrs = p.core.Known()
+	}
+	for _, addr := range addrs {
+		longest = max(longest, p.core.RoundTrip(addr))
+	}
+	return longest
+}
+
+func loadStatus(admission *load.Admission) *chordv1.LoadStatus {
+	s := admission.Stats()
+	return &chordv1.LoadStatus{Overloaded: s.Overloaded, Waiting: uint32(s.Waiting)}
+}
+
+func overloadMetrics(admission *load.Admission) []prometheus.Collector {
+	return []prometheus.Collector{
+		prometheus.NewCounterFunc(prometheus.CounterOpts{
+			Name: "chord_overloaded_seconds_total",
+			Help: "Seconds in which requests had to wait because the server was overloaded.",
+		}, func() float64 { return float64(admission.Stats().Seconds) }),
+		prometheus.NewCounterFunc(prometheus.CounterOpts{
+			Name: "chord_overload_refusals_total",
+			Help: "Requests refused because the server was overloaded.",
+		}, func() float64 { return float64(admission.Stats().Refused) }),
+	}
 }

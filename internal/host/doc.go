@@ -13,19 +13,16 @@
 //
 // The other files hold the settings and the components:
 //
-//   - config.go, options.go, settings.go: the settings, and those that all servers of a ring should share
-//   - budget.go, memory.go, limits.go, load.go: the limits on memory, open files, sizes and connections
+//   - config.go, options.go: the settings
+//   - budget.go: the limits on memory, open files, sizes and connections
 //   - access.go: the secrets of an encrypted ring
-//   - member.go, duplicate.go, otherring.go: finding and joining the ring
-//   - serverid.go, peersetting.go: choosing a server ID that keeps the ring even, and adopting --peer-to-peer
-//   - standing.go, leave.go: whether the server is in its ring, and how it leaves
-//   - gossip.go, links.go: failure detection, and routes around broken links
-//   - clock.go: comparing the clock with those of other servers
-//   - upgraded.go, dataformat.go: upgrades, and converting records for a downgrade
-//   - localclient.go: operations from inside the program
-//   - doors.go, password.go, sentinel.go: the Redis and memcached listeners
+//   - member.go, leave.go: finding and joining the ring, and leaving it
+//   - serverid.go: choosing a server ID that keeps the ring even, and adopting --peer-to-peer
+//   - gossip.go, links.go, clock.go: failure detection, routes around broken links, and comparing clocks
+//   - upgraded.go: upgrades, and converting records for a downgrade
+//   - localclient.go, doors.go: operations from inside the program, and the Redis and memcached listeners
 //   - eviction.go, pagesweep.go: bounded databases, and the cleanup of large collections
-//   - recovery.go, fallback.go, backup.go: "chord recover", and backups
-//   - admin.go, dashboard.go, ready.go, inventory.go, metrics.go: the endpoints for operators
-//   - inprocess.go, lab.go: several servers in one program, which can be killed and added at run time
+//   - recovery.go: "chord recover", and backups
+//   - admin.go, dashboard.go, status.go: the endpoints for operators, and what they report
+//   - lab.go: several servers in one program, which can be killed and added at run time
 package host

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io/fs"
 	"net"
 	"os"
 	"path/filepath"
@@ -14,18 +15,14 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/base/network"
+	"github.com/chordkv/chord/internal/dataformat"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
 )
 
-// Cluster returns the ring that the directory belongs to, if any.
-func (d *Dir) Cluster() (id rpc.ClusterID, known bool) {
-	if d.dir == nil {
-		return id, false
-	}
-	return d.dir.Cluster()
-}
+// Cluster is store.Dir.Cluster. The server must have a data directory.
+func (d *Dir) Cluster() (id rpc.ClusterID, known bool) { return d.dir.Cluster() }
 
 // RecallRing makes local a member of the ring that the directory belongs to. If that ring may have to be re-created
 // first, RecallRing returns what is known about it instead.
@@ -61,18 +58,9 @@ func (d *Dir) SetFounders(base []node.Candidate) error {
 	return d.dir.SetFounders(base)
 }
 
-// Entry describes the ring that a server is about to enter.
-type Entry struct {
-	Cluster   rpc.ClusterID
-	Placement ring.Placement
-	Others    []string // some of its servers
-
-	StillRunning bool // it is the ring of the node.Legacy, and will refill the store
-	Recreated    bool // it replaces the ring of the node.Legacy
-}
-
-// SetRing saves the ring that the server is about to enter.
-func (d *Dir) SetRing(e Entry) (err error) {
+// SetRing saves the ring that the server local is about to enter, and some of its other servers. legacy is the result of
+// RecallRing.
+func (d *Dir) SetRing(id rpc.ClusterID, placement ring.Placement, others []string, local *rpc.Local, legacy *node.Legacy) (err error) {
 	if d.dir == nil {
 		return nil
 	}
@@ -80,19 +68,19 @@ func (d *Dir) SetRing(e Entry) (err error) {
 		return fmt.Errorf("cannot replace the peer addresses of the backup: %w", err)
 	}
 	if len(d.Peers()) == 0 {
-		if err := d.writePeers(e.Others[:min(len(e.Others), maxInitialPeers)]); err != nil {
+		if err := d.writePeers(others[:min(len(others), maxInitialPeers)]); err != nil {
 			return fmt.Errorf("cannot save the peer addresses: %w", err)
 		}
 	}
-	if e.StillRunning {
+	if stillRunning := legacy != nil && legacy.Cluster == id; stillRunning {
 		if err := ClearIncomplete(d.dir.RecordsPath()); err != nil {
 			return fmt.Errorf("cannot note that the ring will refill the store: %w", err)
 		}
 	}
-	if e.Recreated {
-		err = d.dir.Refound(e.Cluster)
+	if _, belongs := local.Cluster(); legacy != nil && !legacy.Cluster.IsZero() && !belongs {
+		err = d.dir.Refound(id)
 	} else {
-		err = d.dir.SetRing(e.Cluster, e.Placement)
+		err = d.dir.SetRing(id, placement)
 	}
 	if err != nil {
 		return fmt.Errorf("cannot save the cluster ID: %w", err)
@@ -222,3 +210,68 @@ func (d *Dir) FormerAddr() string { return FormerAddr(d.path) }
 
 // HasPeers reports whether the directory names other servers, even if they are those of a backup.
 func (d *Dir) HasPeers() bool { return d.dir != nil && len(d.dir.Peers()) > 0 }
+
+// AdoptedPeerToPeer reports whether the server in a data directory has adopted --peer-to-peer. The program must then
+// configure it as a peer, unless the user has turned the setting off.
+func AdoptedPeerToPeer(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, dataformat.AdoptedFile))
+	return dir != "" && err == nil // opening the directory reports any other error
+}
+
+// forgetAdoption keeps a setting that the user has turned off from returning at a later start. The other adopted settings
+// can stay, because they apply only to a peer.
+func (d *Dir) forgetAdoption() error {
+	if !AdoptedPeerToPeer(d.path) {
+		return nil
+	}
+	return os.Remove(filepath.Join(d.path, dataformat.AdoptedFile))
+}
+
+// savedPeerSettings is node.PeerSettings in dataformat.PeerSettingsFile. A field that is added later must mean by its zero
+// value that the setting is off, because older files lack it.
+type savedPeerSettings struct {
+	Replicas    int           `json:"replicas"` // 0 if it is not adopted
+	ForgetDead  time.Duration `json:"forget_dead_ns"`
+	WorkOffline bool          `json:"work_offline"`
+}
+
+// AdoptedSettings returns the settings that the peer in a data directory has adopted, or nil if there are none.
+func AdoptedSettings(dir string) (*node.PeerSettings, error) {
+	if dir == "" {
+		return nil, nil
+	}
+	path := filepath.Join(dir, dataformat.PeerSettingsFile)
+	line, err := readChecksummed(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	var saved savedPeerSettings
+	if err := json.Unmarshal(line, &saved); err != nil {
+		return nil, fmt.Errorf("read %s: %w", path, err)
+	}
+	return new(node.PeerSettings(saved)), nil
+}
+
+// AdoptSettings saves the settings that AdoptedSettings returns.
+func (d *Dir) AdoptSettings(s node.PeerSettings) error {
+	line, err := json.Marshal(savedPeerSettings(s))
+	if err != nil {
+		return err
+	}
+	return d.Keep(dataformat.PeerSettingsFile, withChecksum(line))
+}
+
+// checkAdoptedSettings refuses a peer that cannot read its adopted settings. With the defaults instead, it might give up
+// on replicas for which the ring was told to wait.
+func (s Settings) checkAdoptedSettings() error {
+	if !s.PeerToPeer {
+		return nil
+	}
+	if _, err := AdoptedSettings(s.Path); err != nil {
+		return fmt.Errorf("%w; you can delete it, and then start the server with the ring's values of --replicas, --forget-dead and --work-offline", err)
+	}
+	return nil
+}
