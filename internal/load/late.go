@@ -1,8 +1,10 @@
 package load
 
 import (
+	"cmp"
 	"maps"
 	"runtime"
+	"slices"
 	"sync"
 	"time"
 
@@ -15,7 +17,9 @@ import (
 const (
 	warnEvery  = time.Second
 	warningFor = 3 * warnEvery
-	minWarning = 250 * time.Millisecond // a shorter grace is not worth the messages
+	// manyPeers is the number of late peers from which all peers get grace. The servers then probably share their
+	// processors, and in a large ring, a late server cannot warn all others in time.
+	manyPeers = 3
 )
 
 // Timers is the part of a kv.Runtime that Lateness uses.
@@ -32,9 +36,10 @@ type Timers interface {
 // coalesced. The process counts as starved only until it has responded to either. The alarm cannot replace the timer,
 // because its goroutine waits behind the process's own work.
 type Lateness struct {
-	timers Timers
-	alarm  func(d time.Duration, ring func())
-	warn   func(grace time.Duration)
+	timers  Timers
+	alarm   func(d time.Duration, ring func())
+	cpuTime func() (user, system time.Duration)
+	warn    func(grace time.Duration)
 
 	// Only the timer's function uses these fields.
 	history   lateHistory
@@ -43,6 +48,7 @@ type Lateness struct {
 
 	mu       sync.Mutex
 	grace    time.Duration // of this server
+	common   time.Duration // the grace for which manyPeers have asked
 	cpu      kv.CPU
 	warnings map[string]lateWarning // by the peer's address
 }
@@ -56,9 +62,10 @@ type lateWarning struct {
 }
 
 // WatchLateness starts a measurement, which continues for as long as the timers fire. While the process runs late, it
-// calls warn once a second. That function must pass the grace on to the peers, and must not block.
+// calls warn once a second, or less often if many peers are about as late. That function must pass the grace on to the
+// peers, and must not block.
 func WatchLateness(timers Timers, warn func(grace time.Duration)) *Lateness {
-	return watchLateness(timers, setAlarm, warn)
+	return watchLateness(timers, setAlarm, platform.CPUTime, warn)
 }
 
 // setAlarm calls ring after d. If the process is out of file descriptors, it never does, and the timer alone decides.
@@ -70,8 +77,8 @@ func setAlarm(d time.Duration, ring func()) {
 	}()
 }
 
-func watchLateness(timers Timers, alarm func(time.Duration, func()), warn func(time.Duration)) *Lateness {
-	l := &Lateness{timers: timers, alarm: alarm, warn: warn, warnings: make(map[string]lateWarning)}
+func watchLateness(timers Timers, alarm func(time.Duration, func()), cpuTime func() (user, system time.Duration), warn func(time.Duration)) *Lateness {
+	l := &Lateness{timers: timers, alarm: alarm, cpuTime: cpuTime, warn: warn, warnings: make(map[string]lateWarning)}
 	l.sampleAfter(idleInterval)
 	return l
 }
@@ -89,7 +96,7 @@ func (l *Lateness) sampleAfter(interval time.Duration) {
 		fired := l.timers.Steady()
 		runtime.Gosched()
 		now := l.timers.Steady()
-		user, system := platform.CPUTime()
+		user, system := l.cpuTime()
 		sample := lateSample{at: now, interval: interval, fired: fired.Sub(due), late: now.Sub(due), cpuTime: user + system}
 		select {
 		case at := <-rang:
@@ -109,18 +116,36 @@ func (l *Lateness) publish(now time.Time) {
 	l.mu.Lock()
 	l.grace, l.cpu = grace, cpu
 	maps.DeleteFunc(l.warnings, func(_ string, w lateWarning) bool { return now.After(w.until) })
+	common := commonGrace(l.warnings)
+	l.common = common
 	l.mu.Unlock()
-	if grace >= minWarning && now.Sub(l.warned) >= warnEvery {
+	pause := warnEvery
+	if 2*common >= grace { // the peers grant that much anyway
+		pause = warningFor
+	}
+	if grace >= lateness.MinWarning && now.Sub(l.warned) >= pause {
 		l.warned = now
 		l.warn(grace)
 	}
+}
+
+// commonGrace returns the longest grace for which at least manyPeers have asked.
+func commonGrace(warnings map[string]lateWarning) time.Duration {
+	if len(warnings) < manyPeers {
+		return 0
+	}
+	sorted := slices.SortedFunc(maps.Values(warnings), func(a, b lateWarning) int { return cmp.Compare(b.grace, a.grace) })
+	return sorted[manyPeers-1].grace
 }
 
 // Grace implements lateness.Signal.
 func (l *Lateness) Grace(peer string) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return max(l.grace, l.warnings[peer].grace)
+	if peer == "" {
+		return l.grace
+	}
+	return max(l.grace, l.common, l.warnings[peer].grace)
 }
 
 // Hear implements lateness.Signal.

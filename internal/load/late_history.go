@@ -13,6 +13,11 @@ const (
 	// the start of a period. This interval makes the next one due 30 ms before the end of a period, where a quota shows.
 	idleInterval = 270 * time.Millisecond
 	lateInterval = 10 * time.Millisecond
+	// sparseInterval replaces lateInterval while the process uses less than 1/sparseUse of a processor. Frequent samples
+	// would then be most of its work, and those of a hundred servers would keep their machine overloaded for good. The
+	// difference is one period of a quota, so both intervals end at the same point of a period.
+	sparseInterval = lateInterval + 100*time.Millisecond
+	sparseUse      = 20
 	// timerNoise is the delay that coarse timers and ordinary time slices cause.
 	timerNoise = 20 * time.Millisecond
 
@@ -68,10 +73,14 @@ func (h *lateHistory) recent() []lateSample {
 
 // nextInterval returns the time until the next sample.
 func (h *lateHistory) nextInterval() time.Duration {
-	if slices.ContainsFunc(h.recent(), func(s lateSample) bool { return s.late >= timerNoise }) {
-		return lateInterval
+	if !slices.ContainsFunc(h.recent(), func(s lateSample) bool { return s.late >= timerNoise }) {
+		return idleInterval
 	}
-	return idleInterval
+	last, previous := h.samples[len(h.samples)-1], h.samples[max(len(h.samples)-2, 0)]
+	if sparseUse*(last.cpuTime-previous.cpuTime) < last.at.Sub(previous.at) {
+		return sparseInterval
+	}
+	return lateInterval
 }
 
 // grace derives the grace from the second longest delay. An average would hide the few long delays that cause false
@@ -91,9 +100,14 @@ func (h *lateHistory) grace() time.Duration {
 func (h *lateHistory) cpuWindowStart() (index int, starved, total time.Duration) {
 	for index = len(h.samples) - 1; index > 0 && total < cpuWindow; index-- {
 		s := h.samples[index]
-		total += s.interval + min(s.late, maxStarved)
+		late := min(s.late, maxStarved)
+		total += s.interval + late
 		if d := s.starvedSince(h.samples[index-1]); d >= timerNoise {
-			starved += min(d, maxStarved)
+			weight := 1.0
+			if s.interval == sparseInterval { // it stands for all the samples that would have fitted in its time
+				weight = float64(sparseInterval+late) / float64(lateInterval+late)
+			}
+			starved += time.Duration(weight * float64(min(d, maxStarved)))
 		}
 	}
 	return index, starved, total

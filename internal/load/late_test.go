@@ -13,6 +13,8 @@ type lateMachine struct {
 	now, due time.Time
 	ring     func()        // of the alarm, or nil
 	slack    time.Duration // for which the idle process sleeps past a timer
+	busy     bool          // the process uses the processor whenever it may
+	used     time.Duration
 	fire     func()
 	samples  int
 	warnings int
@@ -20,7 +22,8 @@ type lateMachine struct {
 
 func newLateMachine() *lateMachine {
 	m := &lateMachine{now: time.Unix(1e9, 0)}
-	m.Lateness = watchLateness(m, func(_ time.Duration, ring func()) { m.ring = ring }, func(time.Duration) { m.warnings++ })
+	cpuTime := func() (user, system time.Duration) { return m.used, 0 }
+	m.Lateness = watchLateness(m, func(_ time.Duration, ring func()) { m.ring = ring }, cpuTime, func(time.Duration) { m.warnings++ })
 	m.run(5*time.Second, 1, 1)
 	return m
 }
@@ -42,6 +45,9 @@ func (m *lateMachine) run(d, part, period time.Duration) {
 	}
 	for end := m.now.Add(d); m.now.Before(end); m.samples++ {
 		fires := runsAt(m.due.Add(m.slack))
+		if m.busy {
+			m.used += time.Duration(float64(fires.Sub(m.now)) * float64(part) / float64(period))
+		}
 		if m.ring != nil {
 			m.now = runsAt(m.due)
 			m.ring()
@@ -64,6 +70,7 @@ func TestLatenessFollowsAShortage(t *testing.T) {
 		"long delays":   {ms, 4 * time.Second, lateness.MaxGrace, 0.98},
 	} {
 		m := newLateMachine()
+		m.busy = true
 		m.run(time.Minute, test.part, test.period)
 		if got := m.Grace("peer"); got != test.grace {
 			t.Errorf("%s: got the grace %v, want %v", name, got, test.grace)
@@ -145,5 +152,45 @@ func TestWarningOfAPeerExpires(t *testing.T) {
 	m.run(2*idleInterval, 1, 1)
 	if got := m.Grace("a"); got != 0 {
 		t.Errorf("later, got the grace %v, want 0", got)
+	}
+}
+
+// The samples of a hundred idle servers must not keep their machine overloaded, but each still knows that it is starved.
+func TestIdleProcessTakesFewSamples(t *testing.T) {
+	const ms = time.Millisecond
+	m := newLateMachine()
+	m.samples = 0
+	for range 30 {
+		m.due = m.due.Add(30 * ms)
+		m.run(2*time.Second, 1, 1)
+	}
+	if m.samples > 600 {
+		t.Errorf("after a short delay every two seconds, got %d samples in a minute, want at most 600", m.samples)
+	}
+	m.run(time.Minute, 5*ms, 100*ms)
+	if got := m.CPU().Starved; got < 0.88 || got > 0.92 || m.Grace("") != time.Second {
+		t.Errorf("got the starved share %.2f and the grace %v, want 0.9 and 1s", got, m.Grace(""))
+	}
+}
+
+// If several peers are late, all get grace, and a server that is no later than they are warns less often.
+func TestManyLatePeers(t *testing.T) {
+	const ms = time.Millisecond
+	m := newLateMachine()
+	for i, want := range []time.Duration{0, 0, time.Second, 2 * time.Second} {
+		m.Hear(string(rune('a'+i)), time.Duration(i+1)*time.Second)
+		m.run(1, 1, 1)
+		if m.Grace("other") != want || m.Grace("") != 0 {
+			t.Errorf("with %d late peers, got the graces %v and %v, want %v and 0", i+1, m.Grace("other"), m.Grace(""), want)
+		}
+	}
+	for range 60 {
+		for _, peer := range []string{"a", "b", "c"} {
+			m.Hear(peer, time.Second)
+		}
+		m.run(time.Second, 5*ms, 100*ms)
+	}
+	if m.warnings < 15 || m.warnings > 25 {
+		t.Errorf("got %d warnings in a minute, want about 20", m.warnings)
 	}
 }

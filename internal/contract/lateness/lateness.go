@@ -9,15 +9,21 @@ import (
 // MaxGrace limits Signal.Grace, so that a server that hangs under overload is still replaced.
 const MaxGrace = 8 * time.Second
 
+// MinWarning is the shortest grace of which a server tells its peers, and from which it backs off.
+const MinWarning = 250 * time.Millisecond
+
+// AnyPeer is the argument of Signal.Grace for a peer whose address is unknown.
+const AnyPeer = "*"
+
 // minPause is the shortest delay of a timer that indicates a pause of an otherwise punctual process.
 const minPause = 250 * time.Millisecond
 
 // Signal says how late a server and its peers run. Its methods are safe for concurrent use, and never block.
 type Signal interface {
-	// Grace returns how much longer than usual a healthy peer may take to respond, because this server or the peer runs
-	// late. If the address is empty, only this server counts.
+	// Grace returns how much longer than usual a healthy peer may take to respond, because this server, the peer or
+	// several other peers run late. If the address is empty, only this server counts.
 	Grace(peer string) time.Duration
-	// Hear records the grace for which a peer has asked.
+	// Hear records the grace for which a peer has asked, or that a slow attempt to connect to it needs.
 	Hear(peer string, grace time.Duration)
 	// CPU describes this server's recent access to its processors.
 	CPU() kv.CPU

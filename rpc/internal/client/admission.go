@@ -44,6 +44,16 @@ func (c *Client) crowded() bool {
 	return n > attemptsPerProcessor && c.lateness.Grace("") > 0 && n > attemptsPerProcessor*int64(runtime.GOMAXPROCS(0))
 }
 
+// lazyLateness begins to measure when it is first asked. Most clients never have a crowd, and a server contains several,
+// whose timers would keep waking it.
+type lazyLateness struct {
+	lateness.Unmeasured
+	signal func() *load.Lateness
+}
+
+// Grace implements lateness.Signal.
+func (l lazyLateness) Grace(string) time.Duration { return l.signal().Grace("") }
+
 // crowdLateness is the signal for a client's connections. It gives grace only while more than one DoAll is in flight,
 // because grace delays the failover from a server that hangs.
 type crowdLateness struct{ lateness.Signal }

@@ -65,7 +65,9 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 		return nil, fmt.Errorf("client: %w", err)
 	}
 	timers := live.New()
-	late := load.WatchLateness(timers, func(time.Duration) {}) // no server waits for a client
+	late := lazyLateness{signal: sync.OnceValue(func() *load.Lateness {
+		return load.WatchLateness(timers, func(time.Duration) {}) // no server waits for a client
+	})}
 	servers, err := newServerPool(cfg, crowdLateness{late})
 	if err != nil {
 		timers.Close()
