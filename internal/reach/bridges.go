@@ -45,7 +45,7 @@ func (t *Table) usable(candidates Candidates, p *peer) []string {
 		return nil
 	}
 	limit := maxBridges
-	if t.overloaded(p) {
+	if t.backsOff(p) {
 		limit = fewBridges
 	}
 	var found []string

@@ -1,6 +1,10 @@
 package reach
 
-import "time"
+import (
+	"time"
+
+	"github.com/chordkv/chord/internal/contract/lateness"
+)
 
 // On an overloaded machine or network, many healthy peers are silent for a while. Searches and verdicts then add
 // probes, reconnections and elections to the load that has caused them, and the ring might never recover.
@@ -87,6 +91,11 @@ func (t *Table) congested() bool { return t.congestedStep() > maxStep }
 
 // graceStep returns what each step adds because this server or p runs late, so that a verdict adds the whole grace.
 func (t *Table) graceStep(p *peer) time.Duration { return t.net.Grace(p.addr) / verdictAfter }
+
+// backsOff reports whether load is a likely cause of p's silence, so that probes must add as little to it as possible.
+func (t *Table) backsOff(p *peer) bool {
+	return t.congested() || t.net.Grace(p.addr) >= lateness.MinWarning
+}
 
 // overloaded reports whether even a healthy p may fail to accept a connection in time.
 func (t *Table) overloaded(p *peer) bool { return t.congested() || t.graceStep(p) > maxStep }

@@ -210,14 +210,32 @@ func (t *Table) probeRefuser(p *peer) {
 	})
 }
 
-// probe is Network.Probe with a callback that runs under the lock.
+// probe is Network.Probe with a callback that runs under the lock. While the Table backs off, a probe in flight on the same
+// route answers for the new one, because further handshakes would only delay it.
 func (t *Table) probe(p *peer, via string, done func(Answer)) {
-	t.net.Probe(p.addr, via, probeTimeout, func(a Answer) {
+	backsOff := t.backsOff(p)
+	if backsOff {
+		if p.probes == nil {
+			p.probes = make(map[string][]func(Answer))
+		}
+		p.probes[via] = append(p.probes[via], done)
+		if len(p.probes[via]) > 1 {
+			return
+		}
+	}
+	t.net.Probe(p.addr, via, probeTimeout+t.net.Grace(p.addr), func(a Answer) {
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		if !t.canBridge(via, p) { // the route to the bridge has changed meanwhile
 			a = NoAnswer
 		}
-		done(a)
+		waiting := []func(Answer){done}
+		if backsOff {
+			waiting = p.probes[via]
+			delete(p.probes, via)
+		}
+		for _, done := range waiting {
+			done(a)
+		}
 	})
 }

@@ -8,7 +8,7 @@ import (
 // Every server that calls a silent peer starts a search, and most silent peers are merely paused. A probe through each
 // possible bridge would then greet the peer with hundreds of new connections. A search therefore probes through only a
 // few bridges. It asks the others to check the peer, which needs no new connection, and probes through one of those only
-// if it reaches the peer while this server still does not.
+// if it reaches the peer while this server still does not. Under load, it checks before every such probe.
 
 const (
 	// firstBridges is the number of bridges through which a search probes without a check.
@@ -54,7 +54,7 @@ func (t *Table) askBridges(p *peer, s *search) {
 		bridges = append(bridges, p.route.Via)
 	}
 	for i, via := range bridges {
-		if i < firstBridges || via == p.route.Via {
+		if i < firstBridges && !t.backsOff(p) || via == p.route.Via {
 			t.probe(p, via, func(a Answer) { t.searched(p, s, via, a) })
 		} else {
 			t.check(p, via, func() { t.checked(p, s, via) })

@@ -47,6 +47,8 @@ type peer struct {
 	silence      *silence // nil while no response is outstanding
 	afterFailure *search  // the search that a failed connection attempt has started
 	outage       outage   // while the route is not usable
+
+	probes map[string][]func(Answer) // by bridge, the callbacks that share a probe; see Table.probe
 }
 
 // New returns a Table in which every peer is called directly. Call Attach before any other method.

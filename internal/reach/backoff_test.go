@@ -1,0 +1,36 @@
+package reach_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/chordkv/chord/internal/reach"
+)
+
+// Under load, a peer that stays silent gets one new connection at a time, however often it is called or calls.
+func TestProbesBackOffUnderLoad(t *testing.T) {
+	const grace, span = 400 * ms, 30 * time.Second
+	n := newNetwork(t, ms)
+	n.grace = grace
+	n.hang("a", true)
+	n.call("a")
+	n.until("a", reach.Route{State: reach.Down})
+	if n.bridged > 0 {
+		t.Errorf("the search has probed through %d bridges that do not reach the peer", n.bridged)
+	}
+	n.sent = 0
+	for range span / (10 * ms) {
+		n.call("a")
+		n.AdmitProbe("a")
+		n.run(10 * ms)
+	}
+	const routes, timeout = 3, 3*time.Second + grace
+	if most := routes * int(span/timeout+1); n.sent > most {
+		t.Errorf("got %d probes in %v, want at most %d", n.sent, span, most)
+	}
+	n.silent[path{"a", "b"}] = false
+	n.callFor("a", 2*timeout)
+	if got, want := n.Route("a"), (reach.Route{State: reach.Bridged, Via: "b"}); got != want {
+		t.Errorf("got the route %v, want %v", got, want)
+	}
+}
