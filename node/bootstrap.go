@@ -14,8 +14,9 @@ import (
 )
 
 const (
-	// assembleInterval is the time between two rounds of handshakes during a bootstrap.
-	assembleInterval = 200 * time.Millisecond
+	// assembleInterval is the time between two rounds of handshakes during a bootstrap. Each handshake lists all known
+	// servers, so the time grows with their number, up to maxAssembleInterval.
+	assembleInterval, maxAssembleInterval = 200 * time.Millisecond, 2 * time.Second
 	// assemblePatience is the number of round timeouts for which a waiting server may fail to respond before the others
 	// bootstrap without it, provided that enough servers remain. The server joins the ring when it returns. The value is
 	// generous, so that the unresponsive servers have little chance to bootstrap a second ring in the meantime.
@@ -23,6 +24,9 @@ const (
 	// assembleSample is the number of known servers that a server contacts per round, in addition to the seeds. News
 	// reaches all N servers in about log N rounds.
 	assembleSample = 8
+	// A bootstrap of more than manyFounders servers would connect every pair of them with such samples. Each server
+	// therefore keeps contacting the same assemblePartners servers instead; see partners.
+	manyFounders, assemblePartners = 16, 4
 	// maxCandidates is the maximum number of servers that can bootstrap a ring together.
 	maxCandidates = 1024
 )
@@ -88,7 +92,8 @@ func (a *Assembly) gather(
 ) ([]Candidate, error) {
 	// Bound: the loop ends when ctx does.
 	for {
-		answers, failed := a.ask(ctx, rt, timeout, hello, seeds(ctx))
+		timeout := timeout + a.lateness.Grace("")
+		answers, failed := a.ask(ctx, rt, timeout, hello, a.addrs(rt, seeds(ctx)))
 		a.dropSilent(answers, rt.Now(), assemblePatience*timeout)
 		base, err := a.round(answers)
 		if err := cmp.Or(each(answers), err); err != nil {
@@ -101,20 +106,20 @@ func (a *Assembly) gather(
 		if a.provisional && a.complete() {
 			return nil, errGathered
 		}
-		if err := rt.Sleep(ctx, assembleInterval); err != nil {
+		pause := min(assembleInterval*time.Duration(1+len(a.list())/(manyFounders+1)), maxAssembleInterval)
+		if err := rt.Sleep(ctx, pause+a.lateness.Grace("")); err != nil {
 			return nil, errors.Join(err, failed)
 		}
 	}
 }
 
-// ask performs a handshake with the seeds and with some of the known servers. It returns the outcomes, and the joined
-// errors of the handshakes that failed.
+// ask performs a handshake with each address. It returns the outcomes, and the joined errors of the handshakes that
+// failed.
 func (a *Assembly) ask(
-	ctx context.Context, rt Runtime, timeout time.Duration, hello func(ctx context.Context, addr string) (Hello, error), seeds []string,
+	ctx context.Context, rt Runtime, timeout time.Duration, hello func(ctx context.Context, addr string) (Hello, error), addrs []string,
 ) (answers []Greeting, failed error) {
 	ctx, cancel := rt.WithTimeout(ctx, timeout)
 	defer cancel()
-	addrs := a.addrs(rt, seeds)
 	answers = make([]Greeting, len(addrs))
 	errs := make([]error, len(addrs))
 	rt.Gather(len(addrs), func(i int) error {
@@ -176,17 +181,44 @@ func (a *Assembly) foundedWith(h *Hello) (base []Candidate) {
 // the known servers. If a new ring has more known servers than expected, all of them are included, so that dropSilent
 // can detect those that are down.
 func (a *Assembly) addrs(random rand.Source, seeds []string) []string {
-	known := a.list()
-	if len(known) <= a.expect || !a.old.IsZero() {
+	known, addrs := a.list(), slices.Clone(seeds)
+	switch {
+	case a.old.IsZero() && len(known) > a.expect:
+	case a.old.IsZero() && a.expect > manyFounders:
+		// A known seed is a founder like any other. If all founders kept calling it, it would be too busy to answer.
+		addrs = slices.DeleteFunc(addrs, func(addr string) bool {
+			return slices.ContainsFunc(known, func(c Candidate) bool { return c.Addr == addr })
+		})
+		known = a.partners(rand.New(random), known)
+	default:
 		rand.New(random).Shuffle(len(known), func(i, j int) { known[i], known[j] = known[j], known[i] })
 		known = known[:min(len(known), assembleSample)]
 	}
-	addrs := slices.Clone(seeds)
 	for _, c := range known {
 		addrs = append(addrs, c.Addr)
 	}
 	slices.Sort(addrs)
 	return slices.DeleteFunc(slices.Compact(addrs), func(addr string) bool { return addr == a.self.Addr })
+}
+
+// partners returns the known servers that rank first by rendezvous hashing, so the choice rarely changes as the list grows.
+// The partners of all servers form a random graph, in which news travels in about log N rounds. An occasional further
+// server repairs a graph that is not connected.
+func (a *Assembly) partners(random *rand.Rand, known []Candidate) (chosen []Candidate) {
+	ranks := make(map[string]ring.ID, len(known))
+	for _, c := range known {
+		ranks[c.Addr] = ring.Hash([]byte(a.self.Addr + " " + c.Addr))
+	}
+	known = slices.DeleteFunc(known, func(c Candidate) bool { return c.Addr == a.self.Addr })
+	slices.SortStableFunc(known, func(x, y Candidate) int { return ranks[x.Addr].Compare(ranks[y.Addr]) })
+	if len(known) <= assemblePartners {
+		return known
+	}
+	chosen = slices.Clip(known[:assemblePartners])
+	if random.IntN(2*assemblePartners) == 0 {
+		chosen = append(chosen, known[random.IntN(len(known))])
+	}
+	return chosen
 }
 
 // learn merges the responses that other waiting servers have sent in one round. It returns the founders if all of them

@@ -155,7 +155,7 @@ var errGone = errors.New("the servers of the existing ring have stopped respondi
 func (j *Joiner) bootstrap(ctx context.Context) error {
 	p := j.Process
 	a := NewAssembly(Candidate{Process: p.env.Identity, Addr: p.env.Address}, j.Expect)
-	a.Placement, a.provisional = j.Placement, j.choosing()
+	a.Placement, a.provisional, a.lateness = j.Placement, j.choosing(), p.env.Lateness
 	p.env.SetPlacement(j.Placement) // the others may complete the bootstrap first, and send records at once
 	j.Around.Announce(a)
 	// Bound: the loop ends when ctx does. It repeats only if a ring was found and has disappeared again.

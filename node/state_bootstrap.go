@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chordkv/chord/internal/contract/lateness"
 	"github.com/chordkv/chord/ring"
 )
 
@@ -22,6 +23,8 @@ type Assembly struct {
 	self   Candidate
 
 	provisional bool // self is about to replace its ID, and therefore never agrees to a list
+
+	lateness lateness.Signal // of this server
 
 	followed  []OwnedRange // see Legacy.Followed
 	confirmed bool         // see Legacy.Confirmed
@@ -39,7 +42,7 @@ type Assembly struct {
 // NewAssembly returns the initial state of a bootstrap, in which only the local server is known. The first argument
 // describes the local server. The second argument is the number of servers to wait for, including the local server.
 func NewAssembly(self Candidate, expect int) *Assembly {
-	return &Assembly{expect: expect, self: self, known: []Candidate{self}, gone: map[[16]byte]uint64{}, heard: map[[16]byte]time.Time{}}
+	return &Assembly{expect: expect, self: self, lateness: lateness.Unmeasured{}, known: []Candidate{self}, gone: map[[16]byte]uint64{}, heard: map[[16]byte]time.Time{}}
 }
 
 // FoundedWith returns the Assembly of a completed bootstrap. Use it when restarting a server that took part in
