@@ -10,6 +10,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/host/address"
 	"github.com/chordkv/chord/internal/host/frontend"
 	"github.com/chordkv/chord/internal/host/telemetry"
@@ -157,6 +158,8 @@ func (c *gossiper) start(ctx context.Context) (*gossip.Gossip, error) {
 	if c.guard != nil {
 		cfg.Certificates = c.guard.Certificates()
 	}
+	in := contract.InModule{}
+	c.listener.Internal(in).SetLateness(c.local.Internal(in).Lateness())
 	g, err := gossip.Start(ctx, c.listener, cfg, c.events(), c.log.With().Str("part", "gossip").Logger())
 	if err != nil {
 		return nil, err

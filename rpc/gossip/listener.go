@@ -16,6 +16,8 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/chordkv/chord/internal/base/network"
+	"github.com/chordkv/chord/internal/contract"
+	"github.com/chordkv/chord/internal/contract/lateness"
 )
 
 // Listener is a server's gossip endpoint, which uses one port for both UDP packets and TCP streams. It implements
@@ -31,6 +33,8 @@ type Listener struct {
 	stop    chan struct{} // closed by Shutdown
 
 	member atomic.Pointer[membership] // nil until a Gossip is started
+
+	lateness atomic.Pointer[lateness.Signal] // see SetLateness; may be nil
 
 	mu    sync.Mutex
 	conns map[net.Conn]struct{} // that are open, so that Shutdown ends what waits on them
@@ -87,6 +91,22 @@ func Listen(addr string) (*Listener, error) {
 		}
 	}
 	return nil, err
+}
+
+// Internal is for Chord's own packages. It is not part of the released API, and neither is its result.
+func (l *Listener) Internal(contract.InModule) listenerInternals { return listenerInternals{l} }
+
+type listenerInternals struct{ l *Listener }
+
+// SetLateness adds the signal's grace to the timeouts of streams. Before memberlist suspects a member, it waits for a ping
+// on a stream. An overloaded machine therefore slows the probes down, instead of making them report deaths.
+func (i listenerInternals) SetLateness(s lateness.Signal) { i.l.lateness.Store(&s) }
+
+func (l *Listener) grace() time.Duration {
+	if s := l.lateness.Load(); s != nil {
+		return (*s).Grace(lateness.AnyPeer)
+	}
+	return 0
 }
 
 // Addr returns the bound address as HOST:PORT.
@@ -251,6 +271,14 @@ type trackedConn struct {
 	l *Listener
 }
 
+// SetDeadline implements net.Conn, and adds the grace.
+func (c *trackedConn) SetDeadline(t time.Time) error {
+	if !t.IsZero() {
+		t = t.Add(c.l.grace())
+	}
+	return c.Conn.SetDeadline(t)
+}
+
 // Close implements net.Conn.
 func (c *trackedConn) Close() error {
 	c.l.mu.Lock()
@@ -294,7 +322,7 @@ func (l *Listener) StreamCh() <-chan net.Conn { return l.streams }
 
 // DialTimeout implements memberlist.Transport.
 func (l *Listener) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	ctx, cancel := context.WithTimeout(context.Background(), timeout+l.grace())
 	defer cancel()
 	conn, err := network.Dial(network.WithCaller(ctx, l.tcp.Addr().String()), "tcp", addr)
 	if err != nil {

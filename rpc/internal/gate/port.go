@@ -11,6 +11,7 @@ import (
 	"github.com/rs/zerolog"
 	"google.golang.org/grpc/credentials"
 
+	"github.com/chordkv/chord/internal/contract/lateness"
 	"github.com/chordkv/chord/rpc/access"
 	"github.com/chordkv/chord/rpc/internal/frames"
 	"github.com/chordkv/chord/rpc/internal/link"
@@ -26,6 +27,7 @@ type port struct {
 	audit                            *auditor
 	limiter                          *connLimiter // limits all connections except those from servers
 	framed                           *framed      // nil if only HTTP/2 is accepted
+	lateness                         lateness.Signal
 
 	mu         sync.Mutex
 	closed     bool
@@ -36,6 +38,12 @@ const (
 	maxHandshakes = 128    // concurrent handshakes per remote host
 	MaxClients    = 10_000 // default limit on the clients of a server
 )
+
+// framesBuffer saves TLS system calls on the connections that carry most of the traffic.
+const framesBuffer = 32 << 10
+
+// HandshakeTimeout limits the handshakes of an incoming connection.
+const HandshakeTimeout = 10 * time.Second
 
 // handshakeRecord is the first byte of every TLS connection.
 const handshakeRecord = 0x16
@@ -49,6 +57,7 @@ var (
 func newPort(addr string, guard *access.Guard, maxClients int, log zerolog.Logger) *port {
 	return &port{
 		TransportCredentials: credentials.NewTLS(guard.Certificates().Server(frames.Protocol, "h2")),
+		lateness:             lateness.Unmeasured{},
 		addr:                 addr, guard: guard, limiter: newConnLimiter(maxClients), audit: &auditor{log: log}, handshakes: make(map[string]map[net.Conn]struct{}),
 	}
 }
@@ -60,7 +69,11 @@ func (p *port) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, er
 		return nil, nil, err
 	}
 	defer p.endHandshake(raw)
-	conn := bufferedConn{raw, bufio.NewReaderSize(raw, 32<<10)} // the buffer also saves system calls for TLS
+	grace := p.lateness.Grace(lateness.AnyPeer)
+	if grace > 0 {
+		_ = raw.SetDeadline(time.Now().Add(HandshakeTimeout + 2*grace)) // replaces gRPC's; the caller must answer twice
+	}
+	conn := &bufferedConn{raw, bufio.NewReaderSize(raw, link.ReadBuffer)}
 	first, err := conn.in.Peek(1)
 	if err != nil {
 		return nil, nil, err
@@ -87,12 +100,13 @@ func (p *port) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, er
 		}
 	}
 	s.mu.Lock() // the timer's function reads s.idle, so it must wait for the assignment
-	s.idle = time.AfterFunc(firstCallTimeout, func() {
+	s.idle = time.AfterFunc(firstCallTimeout+2*grace, func() {
 		_ = raw.Close()
 		s.leave() // gRPC may have dropped the connection without calling sessionConn.Close
 	})
 	s.mu.Unlock()
 	if p.framed != nil && state.NegotiatedProtocol == frames.Protocol {
+		conn.in = bufio.NewReaderSize(conn.in, framesBuffer)
 		return p.framed.accept(raw, sessionConn{secure, s}, s)
 	}
 	if s.client != nil {

@@ -29,7 +29,8 @@ type batchStream[C, R any] interface {
 // batchCall is a call in a batch.
 type batchCall interface {
 	Head() *wire.Header
-	For() ring.ID // the virtual node that the call is addressed to
+	For() ring.ID     // the virtual node that the call is addressed to
+	SmallReply() bool // whether the reply cannot contain a value
 }
 
 // batchReply is a reply in a batch.
@@ -51,6 +52,7 @@ type batcher[C batchCall, R batchReply] struct {
 	liveness  *liveness     // shared with the other users of the link
 	emptyCall func() C      // returns a call for use as a ping
 	starts    recycle.Values[started[C, R]]
+	sharing[C, R]
 
 	onProgress   func()       // may be nil
 	overdueBytes atomic.Int64 // see maxOverdueBytes
@@ -151,6 +153,7 @@ func (b *batcher[C, R]) Call(ctx context.Context, c C, bytes int) (reply R, err 
 // deadline, because all calls share one timer; see expireCalls. While the stream reports progress, the call may wait
 // until latest instead.
 func (b *batcher[C, R]) CallUntil(ctx context.Context, until, latest time.Time, c C, bytes int) (reply R, err error) {
+	b = b.carrier(1, bytes, func(int) C { return c })
 	w := b.waiters.Get().(*waiter[C, R])
 	w.call, w.bytes, w.until, w.latest, w.state, w.pace = c, bytes, until, latest, queued, balanced
 	if err := b.enqueue(ctx, bytes, w); err != nil {
@@ -195,6 +198,7 @@ func (b *batcher[C, R]) CallAll(ctx context.Context, calls []C, bytes []int, ans
 	if len(calls) == 0 {
 		return
 	}
+	b = b.carrier(len(calls), sum, func(i int) C { return calls[i] })
 	if err := b.enqueue(ctx, sum, all...); err != nil {
 		for i := range calls {
 			answer(i, backing[i].reply, err)
@@ -332,6 +336,9 @@ func (b *batcher[C, R]) abandon(w *waiter[C, R]) (was waiterState, ok bool) {
 
 // Close closes the stream, fails all pending calls, and waits for the batcher's goroutines to exit.
 func (b *batcher[C, R]) Close() {
+	if b.shared != nil {
+		b.shared.Close()
+	}
 	b.mu.Lock()
 	b.closed = true
 	b.mu.Unlock()

@@ -49,6 +49,7 @@ type outlet[C, R any] struct {
 	blocked  bool // that goroutine could not send without blocking, and has left the message to the sender goroutine
 	calls    []C
 	messages uint64 // how many the stream has carried
+	checked  uint64 // that number when retire last ran
 }
 
 // dueOrHeld reports whether a message can and should be sent now. If the queued calls are not due yet, it starts the
@@ -84,6 +85,9 @@ func (b *batcher[C, R]) dueOrHeld() (due bool) {
 
 // Flush makes the queued calls due. It does not block.
 func (b *batcher[C, R]) Flush() {
+	if b.shared != nil && b.sparing.Load() {
+		b.shared.Flush()
+	}
 	b.mu.Lock()
 	if len(b.queue) > 0 {
 		b.pace = AtOnce
@@ -127,8 +131,13 @@ func (o *outlet[C, R]) release() {
 	o.calls, o.busy, o.blocked = o.calls[:0], false, false
 }
 
-// send is the sender goroutine. It moves calls from the queue to the stream until sending fails or ctx ends.
-func (b *batcher[C, R]) send(ctx context.Context, o *outlet[C, R]) {
+// send is the sender goroutine. It moves calls from the queue to the stream until sending fails, ctx ends, or it
+// has retired the outlet.
+func (b *batcher[C, R]) send(ctx context.Context, o *outlet[C, R]) (retired bool) {
+	var idle <-chan time.Time
+	if b.sparing != nil {
+		idle = time.Tick(b.idleTime)
+	}
 	for {
 		b.mu.Lock()
 		due := b.dueOrHeld()
@@ -140,7 +149,7 @@ func (b *batcher[C, R]) send(ctx context.Context, o *outlet[C, R]) {
 		if ours {
 			if len(o.calls) > 0 {
 				if err := o.stream.send(o.calls); err != nil {
-					return
+					return false
 				}
 			}
 			b.mu.Lock()
@@ -158,8 +167,12 @@ func (b *batcher[C, R]) send(ctx context.Context, o *outlet[C, R]) {
 			// have just arrived in the same message. Yielding lets them join this batch, and is nearly free if there
 			// are none.
 			runtime.Gosched()
+		case <-idle:
+			if retired = b.retire(o); retired {
+				return true
+			}
 		case <-ctx.Done():
-			return
+			return false
 		}
 	}
 }

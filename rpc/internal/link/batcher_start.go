@@ -58,6 +58,7 @@ func (b *batcher[C, R]) Start(
 		w.until, w.pace, w.started, w.index = until, pace, common, i
 		bytes += w.bytes
 	}
+	b = b.carrier(n, bytes, func(i int) C { return waiters[i].call })
 	ended := ctx.Err() != nil
 	b.mu.Lock()
 	if ended || b.closed || !b.hasRoom(bytes) {

@@ -18,9 +18,11 @@
 //
 //   - batcher.go queues the calls of blocking callers, and batcher_start.go those with callbacks. batcher_send.go sends
 //     them, batcher_stream.go receives the replies, and batcher_timeout.go expires them. batcher_progress.go extends
-//     them while bytes move. messages.go adapts a stream to the batcher.
+//     them while bytes move. batcher_share.go spares a connection for light traffic. messages.go adapts a stream to the
+//     batcher.
 //   - frames.go opens frames streams, and programs.go transfers programs and replies that are too large for a batch.
-//   - stall.go detects a server that hangs, and ping.go detects a single dead connection.
+//   - stall.go detects a server that hangs, and ping.go and keepalive.go detect a single dead connection.
+//   - dialing.go limits the attempts to connect, and decides when to give one up.
 //   - conn.go resolves names and connects. options.go has the gRPC settings, and route.go lets package peers choose the
 //     route of a link's connections. usertimeout_linux.go sets TCP_USER_TIMEOUT.
 //   - hosted.go checks the identity of servers. pass.go and passcreds.go have the credentials of clients.

@@ -57,7 +57,7 @@ func (f *Frames) With(count frames.Traffic, carry func() metadata.MD) *Frames {
 // stream opens a stream for a Batch method. It first sends a Hello over gRPC to learn whether the server supports
 // frames. The Hello also yields a precise error if the server is unreachable or rejects this caller. If the frames
 // stream cannot be opened, for example because a proxy passes only HTTP/2, stream falls back to gRPC.
-func (l *Link) stream(ctx context.Context, method string) (grpc.ClientStream, error) {
+func (l *Link) stream(ctx context.Context, method string, useFrames bool) (grpc.ClientStream, error) {
 	if l.frames != nil {
 		hello, err := chordv1.NewRingServiceClient(l).Hello(ctx, greeting())
 		if err != nil {
@@ -66,7 +66,7 @@ func (l *Link) stream(ctx context.Context, method string) (grpc.ClientStream, er
 		l.takesParts.Store(hello.GetDataFormat() >= wire.PartsFormat)
 		l.takesDeltas.Store(hello.GetDeltas())
 		l.maxValueBytes.Store(hello.GetMaxValueBytes())
-		if hello.GetFrames() {
+		if useFrames && hello.GetFrames() {
 			if stream, err := l.open(ctx, method); err == nil {
 				return stream, nil
 			}
@@ -83,9 +83,9 @@ type framesStream struct {
 
 // open opens a frames stream.
 func (l *Link) open(ctx context.Context, method string) (*framesStream, error) {
-	setup, cancel := context.WithTimeout(ctx, connectTimeout)
+	setup, cancel := context.WithTimeout(ctx, maxAttemptTime)
 	defer cancel()
-	raw, err := l.liveness.connectFor(WithBulk(setup), l.addr, MaxBackpressure)
+	raw, err := l.liveness.attempt(WithBulk(setup), l.addr, MaxBackpressure)
 	if err != nil {
 		return nil, err
 	}

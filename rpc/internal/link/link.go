@@ -21,7 +21,8 @@ type Link struct {
 	addr     string
 	name     string // the host in addr, or "" if that is an IP address
 	liveness *liveness
-	frames   *Frames // nil if all traffic uses gRPC
+	frames   *Frames      // nil if all traffic uses gRPC
+	sparing  *atomic.Bool // see SpareConnections; may be nil
 
 	recheckInstead func() // see RecheckWith
 	onSlowTransfer func()
@@ -74,9 +75,7 @@ func (l *Link) MaxValueBytes() int { return int(l.maxValueBytes.Load()) }
 
 // Ops returns a batcher of client operations. If sizes is not nil, it receives the number of calls in each message.
 func (l *Link) Ops(sizes prometheus.Observer) *KVBatcher {
-	return batcherFor[wire.OpCall, wire.OpReply](l, sizes, func(ctx context.Context) (grpc.ClientStream, error) {
-		return l.stream(ctx, chordv1.KVService_Batch_FullMethodName)
-	})
+	return batcherOf[wire.OpCall, wire.OpReply](l, sizes, chordv1.KVService_Batch_FullMethodName)
 }
 
 // ErrMessageTooLarge is the error of the calls on a stream on which a message has exceeded a limit.
@@ -92,9 +91,7 @@ func (l *Link) OpsOverGRPC(longest int) *KVBatcher {
 
 // Records returns a batcher of record reads and writes. sizes is as for Ops.
 func (l *Link) Records(sizes prometheus.Observer) *ReplicaBatcher {
-	return batcherFor[wire.ReplicaCall, wire.ReplicaReply](l, sizes, func(ctx context.Context) (grpc.ClientStream, error) {
-		return l.stream(ctx, chordv1.ReplicaService_Batch_FullMethodName)
-	})
+	return batcherOf[wire.ReplicaCall, wire.ReplicaReply](l, sizes, chordv1.ReplicaService_Batch_FullMethodName)
 }
 
 func batcherFor[C, R any, CP interface {

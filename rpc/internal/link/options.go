@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/peer"
 
+	"github.com/chordkv/chord/internal/contract/lateness"
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
@@ -19,8 +20,8 @@ const (
 	keepaliveTime    = 10 * time.Second // the minimum that gRPC allows
 	keepaliveTimeout = 4 * time.Second
 
-	// A connection attempt takes at most connectTimeout. The backoff between attempts grows from minReconnect to
-	// maxReconnect. During the backoff, calls fail immediately.
+	// A connection attempt takes at most connectTimeout, but see WithGrace. The backoff between attempts grows from
+	// minReconnect to maxReconnect. During the backoff, calls fail immediately.
 	connectTimeout = 2 * time.Second
 	minReconnect   = 100 * time.Millisecond
 	maxReconnect   = time.Second
@@ -36,6 +37,10 @@ const (
 	probeIdleClient = time.Minute // a client that is silent for this long is pinged, in case it has vanished
 )
 
+// ReadBuffer is the size of the read buffer that gRPC keeps for each connection, even an idle one. Larger reads bypass
+// the buffer.
+const ReadBuffer = 4 << 10
+
 // PeerAgent is the user agent with which servers identify themselves to each other. gRPC appends its own version.
 const PeerAgent = "chord-process"
 
@@ -47,7 +52,8 @@ const GuestAwareAgent = PeerAgent + "/2"
 func DialOptions(maxMessage int) []grpc.DialOption {
 	return []grpc.DialOption{
 		grpc.WithDisableServiceConfig(),
-		reconnect(maxReconnect),
+		reconnect(maxReconnect, connectTimeout),
+		grpc.WithReadBufferSize(ReadBuffer),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: keepaliveTime, Timeout: keepaliveTimeout}),
 		grpc.WithStaticStreamWindowSize(streamWindow),
 		grpc.WithStaticConnWindowSize(connWindow),
@@ -57,12 +63,21 @@ func DialOptions(maxMessage int) []grpc.DialOption {
 }
 
 // ReconnectQuickly overrides DialOptions, so that the wait between two attempts to connect does not grow.
-func ReconnectQuickly() grpc.DialOption { return reconnect(minReconnect) }
+func ReconnectQuickly() grpc.DialOption { return reconnect(minReconnect, connectTimeout) }
 
-func reconnect(maxDelay time.Duration) grpc.DialOption {
+// WithGrace overrides DialOptions for Dial. It leaves connectTimeout and keepaliveTimeout to the link, which counts only the
+// peer's silence and adds the grace. It must not be combined with grpc.WithContextDialer.
+func WithGrace() []grpc.DialOption {
+	return []grpc.DialOption{
+		reconnect(maxReconnect, maxAttemptTime),
+		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: keepaliveTime, Timeout: keepaliveTimeout + 2*lateness.MaxGrace}),
+	}
+}
+
+func reconnect(maxDelay, timeout time.Duration) grpc.DialOption {
 	return grpc.WithConnectParams(grpc.ConnectParams{
 		Backoff:           grpcbackoff.Config{BaseDelay: minReconnect, Multiplier: 1.6, Jitter: 0.2, MaxDelay: maxDelay},
-		MinConnectTimeout: connectTimeout,
+		MinConnectTimeout: timeout,
 	})
 }
 
@@ -71,6 +86,7 @@ func reconnect(maxDelay time.Duration) grpc.DialOption {
 func AcceptOptions(maxMessage int, memory int64) []grpc.ServerOption {
 	window := int32(AcceptedWindow(memory))
 	return []grpc.ServerOption{
+		grpc.ReadBufferSize(ReadBuffer),
 		grpc.MaxRecvMsgSize(maxMessage), grpc.MaxSendMsgSize(maxMessage), grpc.MaxHeaderListSize(maxHeaderBytes),
 		grpc.StaticStreamWindowSize(window), grpc.StaticConnWindowSize(4 * window),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: keepaliveTime / 2, PermitWithoutStream: true}),

@@ -15,7 +15,11 @@ func (l *Link) DialWith(dial func(ctx context.Context, addr string) (net.Conn, e
 
 // Open opens another connection to the peer. Its traffic counts in Received, and Discard closes it.
 func (l *Link) Open(ctx context.Context) (net.Conn, error) {
-	return l.liveness.connect(WithBulk(ctx), l.addr)
+	conn, err := l.liveness.connectFor(WithBulk(ctx), l.addr, keepaliveTimeout)
+	if err != nil {
+		return nil, err
+	}
+	return conn, nil
 }
 
 type bulkKey struct{}

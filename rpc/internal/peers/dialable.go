@@ -5,9 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
+	"sync/atomic"
 	"time"
 
+	"google.golang.org/grpc/metadata"
+
 	"github.com/chordkv/chord/internal/contract"
+	"github.com/chordkv/chord/internal/contract/lateness"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc/internal/link"
 	"github.com/chordkv/chord/rpc/internal/self"
@@ -19,11 +24,11 @@ const callBackTime = 3 * time.Second
 
 // AskCallBack implements contract.RPCPeers.
 func (p fullPeers) AskCallBack(ctx context.Context, addr string) (contract.CallBack, error) {
-	ctx, cancel := context.WithTimeout(ctx, 3*callBackTime)
+	ctx, cancel := context.WithTimeout(ctx, 3*callBackTime+self.LatenessOf(p.local).Grace(addr))
 	defer cancel()
 	request := self.HelloRequest(p.local)
 	request.CallBack, request.Self.Addr = true, p.directAddr()
-	m, err := p.helloDirectly(ctx, addr, request)
+	m, err := p.helloDirectly(p.withGrace(ctx), addr, request, p.connect)
 	if err != nil {
 		return contract.CallBack{}, err
 	}
@@ -39,12 +44,23 @@ func (p fullPeers) AskCallBack(ctx context.Context, addr string) (contract.CallB
 	}, nil
 }
 
-// CallBack implements self.Links.
+// CallBack implements self.Links. If the kernel has accepted the connection, a response that fails to arrive while either
+// server runs late says nothing about the network. The error is then wire.ErrOverloaded.
 func (rs *routes) CallBack(ctx context.Context, addr string, id [16]byte) error {
-	ctx, cancel := context.WithTimeout(ctx, callBackTime)
+	ctx, cancel := context.WithTimeout(ctx, callBackTime+rs.Grace(addr))
 	defer cancel()
-	m, err := rs.peers.helloDirectly(ctx, addr, self.HelloRequest(rs.peers.local))
+	var accepted atomic.Bool
+	dial := func(ctx context.Context, addr string) (net.Conn, error) {
+		conn, err := rs.peers.connect(ctx, addr)
+		accepted.Store(err == nil)
+		return conn, err
+	}
+	began := time.Now()
+	m, err := rs.peers.helloDirectly(ctx, addr, self.HelloRequest(rs.peers.local), dial)
+	late := rs.Grace(addr) >= lateness.MinWarning || len(metadata.ValueFromIncomingContext(ctx, self.LateKey)) > 0
 	switch {
+	case err != nil && late && accepted.Load() && time.Since(began) > callBackTime/2:
+		return wire.ErrOverloaded
 	case err != nil && ctx.Err() != nil:
 		return fmt.Errorf("no response within %v", callBackTime)
 	case err == nil && !bytes.Equal(m.GetSelf().GetId(), id[:]):
@@ -54,8 +70,8 @@ func (rs *routes) CallBack(ctx context.Context, addr string, id [16]byte) error 
 }
 
 // helloDirectly sends a Hello on a new connection, whatever the route to addr.
-func (p *Peers) helloDirectly(ctx context.Context, addr string, request *chordv1.HelloRequest) (*chordv1.HelloResponse, error) {
-	conn, err := p.newAnonymousConn(addr)
+func (p *Peers) helloDirectly(ctx context.Context, addr string, request *chordv1.HelloRequest, dial dialFunc) (*chordv1.HelloResponse, error) {
+	conn, err := p.newLink(addr, dial)
 	if err != nil {
 		return nil, err
 	}

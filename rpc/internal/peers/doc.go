@@ -1,5 +1,5 @@
 // Package peers sends a server's RPCs to other servers: [Peers] implements node.Peers over the network. It keeps one
-// link per address, which connects on first use and closes when idle. Package internal/reach decides whether a server
+// link per address, which connects on first use and closes when idle. The links take turns to connect. Package internal/reach decides whether a server
 // is called directly, through a bridge, or not at all.
 //
 // # Invariants

@@ -1,11 +1,13 @@
 package peers
 
 import (
+	"context"
 	"slices"
 	"time"
 
 	"google.golang.org/grpc/metadata"
 
+	"github.com/chordkv/chord/internal/contract/lateness"
 	"github.com/chordkv/chord/rpc/internal/self"
 )
 
@@ -22,6 +24,14 @@ func (rs *routes) Late(grace time.Duration) {
 		addr := addrs[rs.lateWarnings.Add(1)%uint64(len(addrs))]
 		rs.start(func() { _, _ = rs.peers.Hello(ctx, addr) }) // the next warning replaces one that fails
 	}
+}
+
+// withGrace makes an RPC a warning too, if this server runs late. The peers that it is calling thus learn of that first.
+func (p *Peers) withGrace(ctx context.Context) context.Context {
+	if grace := self.LatenessOf(p.local).Grace(""); grace >= lateness.MinWarning {
+		return metadata.AppendToOutgoingContext(ctx, self.LateKey, grace.String())
+	}
+	return ctx
 }
 
 // PeerLate implements self.Links.

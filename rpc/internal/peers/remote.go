@@ -45,11 +45,14 @@ func (p *Peers) newRemote(addr, via string) (*remote, error) {
 		_, err := p.Hello(ctx, addr)
 		return err
 	}
-	conn, err := link.Dial(addr, p.local.Config.RingTimeout*5/4, ask, p.frames, slices.Concat(p.dial, p.routes.dialOptions(addr))...)
+	options := slices.Concat(p.dial, link.WithGrace(), p.routes.dialOptions(addr))
+	conn, err := link.Dial(addr, p.local.Config.RingTimeout*5/4, ask, p.frames, options...)
 	if err != nil {
 		return nil, err
 	}
 	conn.SetLateness(self.LatenessOf(p.local))
+	conn.ConnectInTurns(p.turns)
+	conn.SpareConnections(&p.many)
 	if p.routes != nil {
 		conn.DialWith(p.routes.reportingDialer(via))
 		conn.OnSlowTransfer(p.routes.Busy)

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/chordkv/chord/internal/contract/lateness"
 	"github.com/chordkv/chord/internal/reach"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc/internal/link"
@@ -25,6 +26,7 @@ type routes struct {
 	peers *Peers
 	table *reach.Table
 	began time.Time
+	turns link.Turns // of probes, which must not hold up the connections for calls
 
 	nextWarning  atomic.Int64  // the value of Now from which Busy acts again
 	lateWarnings atomic.Uint64 // how many warnings Late has sent
@@ -45,7 +47,7 @@ var (
 // back.
 func WithReach(table *reach.Table) PeersOption {
 	return func(p *Peers) {
-		rs := &routes{peers: p, table: table, began: time.Now()}
+		rs := &routes{peers: p, table: table, began: time.Now(), turns: link.NewTurns()}
 		rs.life, rs.end = context.WithCancel(context.Background())
 		p.routes = rs
 		table.Attach(rs)
@@ -126,12 +128,14 @@ func (rs *routes) attempt(timeout time.Duration, done func(reach.Answer), ask fu
 // probe sends a Hello on a new connection. Opening the connection is not enough, because the kernel accepts connections
 // for a process that hangs.
 func (rs *routes) probe(ctx context.Context, addr, via string) reach.Answer {
-	conn, err := link.Dial(addr, link.AnswerTime, nil, nil, rs.peers.dial...)
+	conn, err := rs.peers.newLink(addr, rs.dialer(via))
 	if err != nil {
 		return reach.NoAnswer
 	}
 	defer conn.Close()
-	conn.DialWith(rs.dialer(via))
+	if rs.Grace(addr) >= lateness.MinWarning { // otherwise a partition with many peers would delay the probes that can succeed
+		conn.ConnectInTurns(rs.turns)
+	}
 	ctx = metadata.AppendToOutgoingContext(ctx, self.FromKey, rs.peers.local.Addr, self.ProbeKey, "1")
 	_, err = link.Invoke(ctx, addr, chordv1.NewRingServiceClient(conn).Hello, self.HelloRequest(rs.peers.local))
 	switch {
@@ -177,7 +181,7 @@ func (rs *routes) replace(r *remote, how reach.Ending) {
 }
 
 // dialer returns a function that opens connections through the server via, or directly if via is empty.
-func (rs *routes) dialer(via string) func(ctx context.Context, addr string) (net.Conn, error) {
+func (rs *routes) dialer(via string) dialFunc {
 	if via == "" {
 		return rs.peers.connect
 	}
@@ -189,10 +193,10 @@ func (rs *routes) dialer(via string) func(ctx context.Context, addr string) (net
 const slowConnect = 900 * time.Millisecond
 
 // reportingDialer is like dialer, but reports failed attempts to the table. Ordinary calls use it, and probes do not.
-func (rs *routes) reportingDialer(via string) func(ctx context.Context, addr string) (net.Conn, error) {
+func (rs *routes) reportingDialer(via string) dialFunc {
 	dial := rs.dialer(via)
 	return func(ctx context.Context, addr string) (net.Conn, error) {
-		slow := time.AfterFunc(slowConnect, func() { rs.table.Failed(addr, via) })
+		slow := time.AfterFunc(slowConnect+rs.Grace(addr), func() { rs.table.Failed(addr, via) })
 		began := time.Now()
 		conn, err := dial(ctx, addr)
 		slow.Stop()
@@ -218,8 +222,8 @@ func immediate(method string, req any) bool {
 	return strings.HasPrefix(method, ringMethods)
 }
 
-// dialOptions returns interceptors that add this server's address to every RPC to addr, and that measure round-trip
-// times. The receiver may be nil.
+// dialOptions returns interceptors that add this server's address to every RPC to addr, measure round-trip
+// times, and exchange the grace of late servers. The receiver may be nil.
 func (rs *routes) dialOptions(addr string) []grpc.DialOption {
 	if rs == nil {
 		return nil
@@ -229,7 +233,13 @@ func (rs *routes) dialOptions(addr string) []grpc.DialOption {
 	}
 	unary := func(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, call grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 		began := time.Now()
-		err := call(named(ctx), method, req, reply, conn, opts...)
+		var trailer metadata.MD
+		err := call(rs.peers.withGrace(named(ctx)), method, req, reply, conn, append(opts, grpc.Trailer(&trailer))...)
+		for _, text := range trailer[self.LateKey] {
+			if grace, err := time.ParseDuration(text); err == nil {
+				rs.PeerLate(addr, grace)
+			}
+		}
 		if err == nil && immediate(method, req) {
 			rs.table.Answered(addr, time.Since(began))
 		}

@@ -2,12 +2,15 @@ package server
 
 import (
 	"context"
+	"errors"
 	"net"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 
+	"github.com/chordkv/chord/internal/contract/lateness"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc/internal/gate"
 	"github.com/chordkv/chord/rpc/internal/self"
@@ -38,7 +41,8 @@ func (s *Server) admit(ctx context.Context, from string) error {
 	return s.links.Admit(ctx, from)
 }
 
-// admitUnary is like admit for a unary RPC, which may be a probe or a warning of a full link or a late process.
+// admitUnary is like admit for a unary RPC, which may be a probe or a warning of a full link or a late process. If
+// this server runs late, the response warns the caller.
 func (s *Server) admitUnary(ctx context.Context) error {
 	from := s.callerAddr(ctx)
 	if from != "" && len(metadata.ValueFromIncomingContext(ctx, self.ProbeKey)) > 0 {
@@ -54,6 +58,9 @@ func (s *Server) admitUnary(ctx context.Context) error {
 		}
 		s.links.PeerLate(from, grace)
 	}
+	if grace := self.LatenessOf(s.local).Grace(""); from != "" && grace >= lateness.MinWarning {
+		_ = grpc.SetTrailer(ctx, metadata.Pairs(self.LateKey, grace.String())) // it fails only if the RPC has ended
+	}
 	return s.admit(ctx, from)
 }
 
@@ -66,18 +73,23 @@ func (s *Server) awaitReturn(ctx context.Context, addr string) {
 	}
 }
 
-// callBack connects to a calling server at its request. It returns nil if the caller is not a server.
-func (s *Server) callBack(ctx context.Context, caller *chordv1.Process) *chordv1.CallBack {
+// callBack connects to a calling server at its request. It returns nil if the caller is not a server, and an error if
+// the attempt has shown nothing.
+func (s *Server) callBack(ctx context.Context, caller *chordv1.Process) (*chordv1.CallBack, error) {
 	id, addr, err := wire.IdentityFromProto("self", caller)
 	if err != nil || s.links == nil {
-		return nil
+		return nil, nil
 	}
 	outcome := new(chordv1.CallBack)
 	if from, ok := peer.FromContext(ctx); ok {
 		outcome.Source, _, _ = net.SplitHostPort(from.Addr.String())
 	}
-	if err := s.links.CallBack(ctx, addr, id.Process); err != nil {
+	err = s.links.CallBack(ctx, addr, id.Process)
+	if errors.Is(err, wire.ErrOverloaded) {
+		return nil, err
+	}
+	if err != nil {
 		outcome.Error = wire.Clip(err.Error())
 	}
-	return outcome
+	return outcome, nil
 }

@@ -50,7 +50,11 @@ func (r ringService) Hello(ctx context.Context, m *chordv1.HelloRequest) (*chord
 		answer.EarlierJoiners = r.enqueue(m.GetSelf())
 	}
 	if m.GetCallBack() {
-		answer.CallBack = r.s.callBack(ctx, m.GetSelf())
+		outcome, err := r.s.callBack(ctx, m.GetSelf())
+		if err != nil {
+			return nil, err
+		}
+		answer.CallBack = outcome
 	}
 	answer.KnowsGuests = r.s.knowsGuests
 	answer.Frames = r.s.framed != nil

@@ -25,6 +25,9 @@ type ReplicaCall struct {
 	partRecords []node.Record // backs the decoded Parts
 }
 
+// SmallReply reports whether the reply cannot contain a record.
+func (c *ReplicaCall) SmallReply() bool { return len(c.Wants) == 0 }
+
 // ReplicaReply is a chordv1.ReplicaReply: the result of a ReplicaCall, or an error.
 type ReplicaReply struct {
 	Header
