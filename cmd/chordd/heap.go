@@ -6,6 +6,7 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"sync/atomic"
+	"time"
 
 	"github.com/chordkv/chord/internal/host"
 )
@@ -50,20 +51,54 @@ func boundHeap(onDisk bool) {
 	}
 }
 
-// paceHeap sets GOGC after each collection, by what that has left. GOMEMLIMIT still bounds the heap.
+// A generous allowance saves an idle server nothing, and in time its garbage would fill all of it. The allowance is
+// therefore quietPercent after quietAfter without a collection, until two collections are less than busyWithin apart.
+const (
+	quietPercent           = 50
+	quietAfter, busyWithin = 10 * time.Second, 2 * time.Second
+)
+
+// paceHeap keeps adjusting GOGC in the background. GOMEMLIMIT still bounds the heap.
 func paceHeap() {
-	type collected struct{ _ *byte } // with a pointer, or it may share its memory with what stays
-	percent := maxPercent
-	debug.SetGCPercent(percent)
+	type garbage struct{ _ *byte } // with a pointer, so that it shares no allocation with a live object
+	collections := make(chan uint64, 1)
 	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-	var after func(*collected)
-	after = func(c *collected) {
+	var after func(*garbage)
+	after = func(g *garbage) {
 		metrics.Read(live)
-		if now := percentFor(live[0].Value.Uint64(), storeInMemory.Load()); now != percent { // setting it stops everything for a moment
-			percent = now
-			debug.SetGCPercent(now)
+		select {
+		case collections <- live[0].Value.Uint64():
+		default:
 		}
-		runtime.SetFinalizer(c, after)
+		runtime.SetFinalizer(g, after)
 	}
-	runtime.SetFinalizer(&collected{}, after)
+	runtime.SetFinalizer(&garbage{}, after)
+	debug.SetGCPercent(maxPercent)
+	go followCollections(collections, func(percent int) { debug.SetGCPercent(percent) })
+}
+
+// followCollections receives the live bytes after each collection, until the channel is closed. It calls set only for a
+// change, because setting GOGC stops the program for a moment.
+func followCollections(collections <-chan uint64, set func(percent int)) {
+	percent, last := maxPercent, time.Now()
+	for quiet := time.NewTimer(quietAfter); ; {
+		next := percent
+		select {
+		case <-quiet.C:
+			next = quietPercent
+		case live, open := <-collections:
+			if !open {
+				return
+			}
+			if percent != quietPercent || time.Since(last) < busyWithin {
+				next = percentFor(live, storeInMemory.Load())
+			}
+			last = time.Now()
+			quiet.Reset(quietAfter)
+		}
+		if next != percent {
+			percent = next
+			set(percent)
+		}
+	}
 }

@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"runtime/metrics"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -68,4 +69,28 @@ func TestPaceHeap(t *testing.T) {
 	until("much is live", func(p uint64) bool { return p <= 100 })
 	runtime.KeepAlive(much)
 	until("little is live again", func(p uint64) bool { return p == maxPercent })
+}
+
+func TestQuietServerKeepsLittleGarbage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		collections, percent := make(chan uint64), make(chan int, 1)
+		defer close(collections)
+		go followCollections(collections, func(p int) { percent <- p })
+		got := maxPercent
+		for i, step := range []struct {
+			after time.Duration
+			want  int
+		}{{time.Second, maxPercent}, {5 * time.Second, maxPercent}, {time.Minute, quietPercent}, {5 * time.Second, quietPercent}, {time.Second, maxPercent}} {
+			time.Sleep(step.after)
+			collections <- 8 << 20
+			synctest.Wait()
+			select {
+			case got = <-percent:
+			default:
+			}
+			if got != step.want {
+				t.Errorf("collection %d, after %v: GOGC is %d, want %d", i, step.after, got, step.want)
+			}
+		}
+	})
 }

@@ -129,8 +129,7 @@ func chorddSays(t *testing.T, args ...string) string {
 
 // terminal is what somebody sees who has started a program.
 type terminal struct {
-	slave    *os.File // for the program
-	keyboard *os.File
+	slave *os.File // for the program
 
 	mu    sync.Mutex
 	shown bytes.Buffer
@@ -146,7 +145,7 @@ func openTerminal(t *testing.T) *terminal {
 	if err == nil {
 		err = unix.IoctlSetPointerInt(int(master.Fd()), unix.TIOCSPTLCK, 0)
 	}
-	s := &terminal{keyboard: master}
+	s := &terminal{}
 	if err == nil {
 		s.slave, err = os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
 	}

@@ -15,6 +15,7 @@ const (
 	smallPage    = 4 << 10
 	hugePage     = 2 << 20
 	pagesPerHuge = hugePage / smallPage
+	entryBytes   = 8 // of a small page in /proc/self/pagemap
 	// minResident is how many small pages of a huge page must be resident. It limits the added memory to about 3%.
 	minResident = pagesPerHuge * 31 / 32
 
@@ -52,6 +53,8 @@ type converter struct {
 	pagemap *os.File
 	huge    map[uintptr]bool // the result of the last pass
 	failure unix.Errno       // of the last conversion
+
+	entries [pagesPerHuge * entryBytes]byte // the buffer for reading pagemap
 }
 
 // newConverter returns nil if huge pages are unwanted or unavailable.
@@ -119,7 +122,7 @@ func (c *converter) pass(mappings []mapping, repeat bool) {
 
 // adjust converts the range of one huge page if necessary, and reports whether it may now use a huge page.
 func (c *converter) adjust(at uintptr, repeat bool) (huge bool) {
-	pages, last := resident(c.pagemap, at)
+	pages, last := c.resident(at)
 	huge = c.huge[at]
 	switch {
 	case pages < minResident:
@@ -140,13 +143,12 @@ func (c *converter) adjust(at uintptr, repeat bool) (huge bool) {
 
 // resident returns the number of resident small pages in the range of one huge page, and the address of the last. It
 // avoids mincore(2), which systemd's usual filter of system calls forbids.
-func resident(pagemap *os.File, at uintptr) (n int, last uintptr) {
-	const entryBytes, present, exclusive = 8, 1 << 63, 1 << 56 // the kernel's page of zeros is not exclusive
-	var entries [pagesPerHuge * entryBytes]byte
-	if _, err := pagemap.ReadAt(entries[:], int64(at/smallPage)*entryBytes); err != nil {
+func (c *converter) resident(at uintptr) (n int, last uintptr) {
+	const present, exclusive = 1 << 63, 1 << 56 // the kernel's page of zeros is not exclusive
+	if _, err := c.pagemap.ReadAt(c.entries[:], int64(at/smallPage)*entryBytes); err != nil {
 		return 0, 0
 	}
-	for entry := range slices.Chunk(entries[:], entryBytes) {
+	for entry := range slices.Chunk(c.entries[:], entryBytes) {
 		if binary.NativeEndian.Uint64(entry)&(present|exclusive) == present|exclusive {
 			n, last = n+1, at
 		}

@@ -62,7 +62,7 @@ func TestOnlyDenseMemoryIsConverted(t *testing.T) {
 		t.Skipf("the kernel has provided no huge page: %v", c.failure)
 	}
 	for i, want := range []int{pagesPerHuge, touched[1], touched[2]} {
-		if got, _ := resident(c.pagemap, start+skipped+uintptr(i)*hugePage); got != want {
+		if got, _ := c.resident(start + skipped + uintptr(i)*hugePage); got != want {
 			t.Errorf("after %d pages were written, %d are resident; want %d", touched[i], got, want)
 		}
 	}
