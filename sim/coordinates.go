@@ -45,8 +45,8 @@ func (n *Internet) RTT(i, j int) time.Duration {
 		n.hosts = append(n.hosts, drawCoordinates(NewRand(n.seed, "coordinates", len(n.hosts))))
 	}
 	a, b := n.hosts[i], n.hosts[j]
-	x, y := float64(a.x-b.x), float64(a.y-b.y)
-	return time.Duration((math.Sqrt(x*x+y*y) + float64(a.height+b.height)) * float64(time.Millisecond))
+	x, y := float64(a.x-b.x), float64(a.y-b.y) // for the conversions of products, see package portable
+	return time.Duration((math.Sqrt(float64(x*x)+float64(y*y)) + float64(a.height+b.height)) * float64(time.Millisecond))
 }
 
 // drawCoordinates draws the coordinates of a host.
@@ -61,8 +61,8 @@ func drawCoordinates(r *Rand) coordinates {
 		u -= candidate.share
 	}
 	return coordinates{
-		x:      float32(c.x + c.sigma*normal.NormFloat64()),
-		y:      float32(c.y + c.sigma*normal.NormFloat64()),
+		x:      float32(c.x + float64(c.sigma*normal.NormFloat64())),
+		y:      float32(c.y + float64(c.sigma*normal.NormFloat64())),
 		height: float32(meanHeight * normal.ExpFloat64()),
 	}
 }

@@ -5,11 +5,13 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/chordkv/chord/internal/contract/defaults"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
+	"github.com/chordkv/chord/sim/internal/portable"
 )
 
 // Gossip is a statistical model of package rpc/gossip. It determines when each server learns of a membership change. It
@@ -66,7 +68,7 @@ func PacedGossip(pace time.Duration) Gossip {
 // how many of those servers can send probes.
 func (g Gossip) Detection(n, probers int, r *Rand) time.Duration {
 	probed := time.Duration(rand.New(r).ExpFloat64() * float64(g.Probe) * float64(n) / float64(max(probers, 1)))
-	objects := float64(g.Suspicion) * max(1, math.Log10(float64(max(n, 1))))
+	objects := float64(g.Suspicion) * max(1, portable.Log(float64(max(n, 1)))/math.Ln10)
 	return probed + g.Probe + time.Duration(objects*float64(g.Probe))
 }
 
@@ -78,7 +80,7 @@ func (g Gossip) Detection(n, probers int, r *Rand) time.Duration {
 func (g Gossip) Reach(n, changes int, r *Rand) time.Duration {
 	const edge = 1e-3 // the very first and last are drawn from a curve that has no end
 	u := min(max(r.Float64(), edge), 1-edge)
-	rounds := math.Log(float64(max(n, 1))*u/(1-u)) / float64(g.Fanout)
+	rounds := portable.Log(float64(max(n, 1))*u/(1-u)) / float64(g.Fanout)
 	backlog := max(1, float64(changes)/float64(g.Fanout*g.News))
 	return time.Duration(max(rounds, 0) * backlog * float64(g.Spread))
 }
@@ -116,16 +118,16 @@ func (g Gossip) Misses(n int) float64 {
 		return 0
 	}
 	// The probability that one who knows does not tell a given other.
-	spared := math.Pow(1-float64(g.Fanout)/others, float64(g.passes(n))/float64(g.Fanout))
+	spared := portable.Pow(1-float64(g.Fanout)/others, float64(g.passes(n))/float64(g.Fanout))
 	misses := 0.
 	for range 50 { // it converges, the slower the closer passes is to one
-		misses = math.Pow(spared, others*(1-misses))
+		misses = portable.Pow(spared, others*(1-misses))
 	}
 	return misses
 }
 
 // passes returns how often each of n members passes a change on.
-func (g Gossip) passes(n int) int { return g.Retransmit * int(math.Ceil(math.Log10(float64(n+1)))) }
+func (g Gossip) passes(n int) int { return g.Retransmit * len(strconv.Itoa(n)) } // ⌈log10(n+1)⌉
 
 // problems returns what is wrong with the figures, by the names that a scenario has for them.
 func (g Gossip) problems() []Problem {
@@ -306,7 +308,11 @@ func (g *gossiping) catchUp(m *member) {
 // syncInterval returns how long it is between two exchanges of everything by one of n members: memberlist makes them
 // rarer in large clusters.
 func (g Gossip) syncInterval(n int) time.Duration {
-	return g.Sync * time.Duration(max(1, 1+math.Ceil(math.Log2(float64(max(n, 1)))-math.Log2(32))))
+	interval := g.Sync
+	for size := 32; size < n; size *= 2 {
+		interval += g.Sync
+	}
+	return interval
 }
 
 // introduce gives a newcomer the whole list.

@@ -1,8 +1,9 @@
 package sim
 
 import (
-	"math"
 	"time"
+
+	"github.com/chordkv/chord/sim/internal/portable"
 )
 
 // newLatency makes the model that a scenario asks for. seed decides where hosts are. Errors: those of ReadMatrix.
@@ -46,7 +47,7 @@ type Exponential time.Duration
 
 // OneWay implements Latency.
 func (e Exponential) OneWay(_, _ int, r *Rand) time.Duration {
-	return time.Duration(-float64(e) * math.Log1p(-r.Float64()))
+	return time.Duration(-float64(e) * portable.Log(1-r.Float64()))
 }
 
 // OneWay implements Latency.

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"math"
 	"time"
+
+	"github.com/chordkv/chord/sim/internal/portable"
 )
 
 // sessions draws times from a Distribution.
@@ -82,9 +84,9 @@ func (s sessions) unitMean() float64 {
 		}
 		return s.shape / (s.shape - 1)
 	case DistWeibull:
-		return math.Gamma(1 + 1/s.shape)
+		return portable.Gamma(1 + 1/s.shape)
 	case distLogNormal:
-		return math.Exp(s.shape * s.shape / 2)
+		return portable.Exp(s.shape * s.shape / 2)
 	}
 	return 1
 }
@@ -93,13 +95,13 @@ func (s sessions) unitMean() float64 {
 func (s sessions) unit(u float64) float64 {
 	switch s.kind {
 	case DistPareto:
-		return math.Pow(1-u, -1/s.shape)
+		return portable.Pow(1-u, -1/s.shape)
 	case DistWeibull:
-		return math.Pow(-math.Log1p(-u), 1/s.shape)
+		return portable.Pow(-portable.Log(1-u), 1/s.shape)
 	case distLogNormal:
-		return math.Exp(s.shape * math.Sqrt2 * math.Erfinv(2*u-1))
+		return portable.Exp(s.shape * portable.NormalQuantile(u))
 	case DistExponential:
-		return -math.Log1p(-u)
+		return -portable.Log(1 - u)
 	}
 	return 1
 }

@@ -2,8 +2,9 @@ package sim
 
 import (
 	"math"
-	"math/rand/v2"
 	"time"
+
+	"github.com/chordkv/chord/sim/internal/portable"
 )
 
 // This file describes sessions in their steady state. A nil *sessions stands for a duration of 0.
@@ -32,7 +33,7 @@ func (s *sessions) mean() float64 {
 	if s == nil {
 		return 0
 	}
-	return s.scale * s.unitMean()
+	return float64(s.scale * s.unitMean())
 }
 
 // residual draws the rest of the session that is in progress at a random moment. Such a moment falls into a session in
@@ -45,11 +46,11 @@ func (s *sessions) residual(r *Rand) time.Duration {
 	length := 1.0
 	switch s.kind {
 	case DistPareto:
-		length = math.Pow(1-r.Float64(), -1/(s.shape-1))
+		length = portable.Pow(1-r.Float64(), -1/(s.shape-1))
 	case DistWeibull:
-		length = math.Pow(drawGamma(r, 1+1/s.shape), 1/s.shape)
+		length = portable.Pow(drawGamma(r, 1+1/s.shape), 1/s.shape)
 	case distLogNormal:
-		length = math.Exp(s.shape*s.shape) * s.unit(r.Float64())
+		length = portable.Exp(s.shape*s.shape) * s.unit(r.Float64())
 	}
 	return clampDuration(s.scale * length * (1 - r.Float64()))
 }
@@ -59,9 +60,10 @@ func drawGamma(r *Rand, shape float64) float64 {
 	d := shape - 1.0/3
 	// Bound: nearly every candidate is accepted.
 	for {
-		x, u := rand.New(r).NormFloat64(), r.Float64()
-		v := math.Pow(1+x/math.Sqrt(9*d), 3)
-		if v > 0 && math.Log(u) < x*x/2+d*(1-v+math.Log(v)) {
+		x, u := portable.NormalQuantile(r.Float64()), 1-r.Float64()
+		root := 1 + x/math.Sqrt(9*d)
+		v := float64(root * root * root)
+		if v > 0 && portable.Log(u) < float64(x*x/2)+float64(d*(1-v+portable.Log(v))) {
 			return d * v
 		}
 	}

@@ -33,5 +33,5 @@ func (s *Space) OneWay(from, to int, _ *Rand) time.Duration {
 	}
 	a, b := &s.hosts[from], &s.hosts[to]
 	x, y, z := a[0]-b[0], a[1]-b[1], a[2]-b[2]
-	return time.Duration(s.side * math.Sqrt(x*x+y*y+z*z))
+	return time.Duration(s.side * math.Sqrt(float64(x*x)+float64(y*y)+float64(z*z))) // see package portable
 }

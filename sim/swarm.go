@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/sim/internal/portable"
 )
 
 // Swarm returns a random variant of the scenario s, derived from seed. The variant may omit any of the churn and fault
@@ -114,7 +116,7 @@ func (s *Scenario) drawRing(r *Rand) {
 	const fewest = 3
 	vnodes := []int{1, 2, 8}[r.IntN(3)]
 	most := max(2*fewest, min(2*s.Nodes, 2*s.Nodes*s.VNodes/vnodes))
-	s.Nodes, s.VNodes = int(fewest*math.Pow(float64(most+1)/fewest, r.Float64())), vnodes
+	s.Nodes, s.VNodes = int(fewest*portable.Pow(float64(most+1)/fewest, r.Float64())), vnodes
 	// A shorter list may name too few servers for a full replica set.
 	s.Node.Successors = max(s.Node.Successors, (s.Node.Replicas-1)*vnodes)
 	if s.Preset == PresetPaper {
@@ -153,7 +155,7 @@ func partialFaults(faults []Fault, r *Rand) (added []Fault) {
 }
 
 // factor draws a number between 1/most and most, as likely below 1 as above.
-func factor(r *Rand, most float64) float64 { return math.Pow(most, 2*r.Float64()-1) }
+func factor(r *Rand, most float64) float64 { return portable.Pow(most, 2*r.Float64()-1) }
 
 func scaled(r *Rand, n int, most float64) int { return int(math.Round(float64(n) * factor(r, most))) }
 
@@ -163,11 +165,8 @@ func stretched(r *Rand, d time.Duration) time.Duration {
 
 // rounded keeps three digits: what was drawn is to be read by people.
 func rounded(x float64) float64 {
-	if x == 0 {
-		return 0
-	}
-	unit := math.Pow(10, math.Floor(math.Log10(x))-2)
-	return math.Round(x/unit) * unit
+	x, _ = strconv.ParseFloat(strconv.FormatFloat(x, 'g', 3, 64), 64)
+	return x
 }
 
 // Header summarizes the scenario's size, churn, faults and workload on one line.

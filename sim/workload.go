@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"strconv"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"github.com/chordkv/chord/internal/contract/retry"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
+	"github.com/chordkv/chord/sim/internal/portable"
 )
 
 const (
@@ -152,7 +152,7 @@ func zipfTable(keys int, exponent float64) []float64 {
 	table := make([]float64, keys)
 	sum := 0.0
 	for i := range table {
-		sum += math.Pow(float64(i+1), -exponent)
+		sum += portable.Pow(float64(i+1), -exponent)
 		table[i] = sum
 	}
 	return table

@@ -3,11 +3,11 @@ package experiment
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"slices"
 	"time"
 
 	"github.com/chordkv/chord/sim"
+	"github.com/chordkv/chord/sim/internal/portable"
 )
 
 // departures is how the processes of a storage system come and go: each is there for a time, goes without a word, and
@@ -41,7 +41,7 @@ func shapeOf(name string) (float64, error) {
 
 // draw returns a time with the given mean.
 func (d departures) draw(mean time.Duration, r *sim.Rand) time.Duration {
-	return time.Duration(float64(mean) / math.Gamma(1+1/d.Shape) * math.Pow(-math.Log1p(-r.Float64()), 1/d.Shape))
+	return time.Duration(float64(mean) / portable.Gamma(1+1/d.Shape) * portable.Pow(-portable.Log(1-r.Float64()), 1/d.Shape))
 }
 
 // trace returns which seats are taken at first, and all changes in the order of time. Each seat has its own chance. The
