@@ -187,17 +187,14 @@ func (w *World) release(c *call) {
 
 // send puts a call's request on the network.
 func (w *World) send(c *call) {
-	size, wired := w.requestSize(c)
-	w.stats.Requests[c.method].add(size, wired)
-	if c.lookup {
-		w.stats.Lookups.add(size, wired)
-	}
+	m := message{method: c.method, request: true, lookup: c.lookup}
+	m.size, m.wired = w.requestSize(c)
 	from, to := w.hosts[c.from], w.hosts[c.to]
 	if c.via == nil && w.net.rejects(from, to) {
 		w.refuse(c)
 		return
 	}
-	at, ok := w.net.transmitVia(from, c.via, to, size, true)
+	at, ok := w.net.transmitVia(from, c.via, to, m)
 	if ok {
 		at += w.net.late.delay(c)
 		twice := w.net.duplicate > 0 && w.net.duplicated.chance(w.net.duplicate)
@@ -207,7 +204,7 @@ func (w *World) send(c *call) {
 		c.pending++
 		w.queue.add(at, StepRequest, c.to, c.ref)
 		if twice {
-			w.sendCopy(c, size)
+			w.sendCopy(c, m)
 		}
 	}
 	if !ok {
@@ -218,8 +215,9 @@ func (w *World) send(c *call) {
 }
 
 // sendCopy puts a duplicate of a call's request on the network.
-func (w *World) sendCopy(c *call, size int) {
-	at, ok := w.net.transmitVia(w.hosts[c.from], c.via, w.hosts[c.to], size, true)
+func (w *World) sendCopy(c *call, m message) {
+	m.duplicate = true
+	at, ok := w.net.transmitVia(w.hosts[c.from], c.via, w.hosts[c.to], m)
 	if !ok {
 		return
 	}
@@ -242,12 +240,9 @@ func (w *World) expire(c *call) {
 
 // reply sends the answer of a call back.
 func (w *World) reply(c *call) {
-	size, wired := w.answerSize(c)
-	w.stats.Answers[c.method].add(size, wired)
-	if c.lookup {
-		w.stats.Lookups.add(size, wired)
-	}
-	at, ok := w.net.transmitVia(w.hosts[c.from], c.via, w.hosts[c.to], size, false)
+	m := message{method: c.method, lookup: c.lookup}
+	m.size, m.wired = w.answerSize(c)
+	at, ok := w.net.transmitVia(w.hosts[c.from], c.via, w.hosts[c.to], m)
 	switch {
 	case !c.open: // nobody waits for it any more
 	case !ok:

@@ -124,14 +124,14 @@ func at[T any](s []T, i int32) (v T) {
 
 // transmit returns when a message that is sent now arrives; ok is false if it does not. A process reaches itself at
 // once.
-func (n *Net) transmit(from, to *Host, size int) (arrival time.Duration, ok bool) {
+func (n *Net) transmit(from, to *Host, m message) (arrival time.Duration, ok bool) {
 	w := n.w
 	if from == to {
 		return w.now, true
 	}
-	leaves := from.sends(size)
-	if from.state == running { // a refused connection is not traffic of a server
-		from.traffic.Sent += uint64(size)
+	leaves := from.sends(m.size)
+	if from.state == running && !m.duplicate { // a refused connection is not traffic of a server
+		w.countHop(from, m)
 	}
 	if n.loss > 0 && n.lost.chance(n.loss) {
 		w.stats.Lost++
@@ -142,7 +142,7 @@ func (n *Net) transmit(from, to *Host, size int) (arrival time.Duration, ok bool
 		return 0, false
 	}
 	if to.state == running {
-		to.traffic.Received += uint64(size)
+		to.traffic.Received += uint64(m.size)
 	}
 	return leaves + n.distance(from, to, &n.distances), true
 }

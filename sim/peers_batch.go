@@ -168,9 +168,7 @@ func (h *Host) respondEarly(to *Host, via []*Host, b *opBatch, answers []node.An
 			w.Fail(fmt.Errorf("convert the response of the %v RPC: %w", MethodDo, err))
 		}
 	}
-	size := headerBytes + answersSize(answers)
-	w.stats.Answers[MethodDo].add(size, wired)
-	at, ok := w.net.transmitVia(to, via, h, size, false)
+	at, ok := w.net.transmitVia(to, via, h, message{method: MethodDo, size: headerBytes + answersSize(answers), wired: wired})
 	if !w.net.carries(to, via, h, false) {
 		b.stalled = append(b.stalled, answers...)
 	}

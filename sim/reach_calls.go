@@ -173,7 +173,7 @@ func (w *World) turnAway(c *call, wait time.Duration) {
 }
 
 // transmitVia is Net.transmit for a message between a caller and a receiver that are connected through the bridges via.
-func (n *Net) transmitVia(caller *Host, via []*Host, receiver *Host, size int, request bool) (arrival time.Duration, ok bool) {
+func (n *Net) transmitVia(caller *Host, via []*Host, receiver *Host, m message) (arrival time.Duration, ok bool) {
 	arrival, near := n.w.now, caller
 	for i := range len(via) + 1 {
 		far := receiver
@@ -181,16 +181,16 @@ func (n *Net) transmitVia(caller *Host, via []*Host, receiver *Host, size int, r
 			far = via[i]
 		}
 		from, to := near, far
-		if !request {
+		if !m.request {
 			from, to = far, near
 		}
-		at, passed := n.transmit(from, to, size)
+		at, passed := n.transmit(from, to, m)
 		if !passed {
 			return 0, false
 		}
 		arrival, near = arrival+at-n.w.now, far
 	}
-	if !n.carries(caller, via, receiver, request) {
+	if !n.carries(caller, via, receiver, m.request) {
 		n.w.stats.Cut++
 		return 0, false
 	}

@@ -78,8 +78,7 @@ func (p *probe) bridge() {
 // connect opens a new connection to the peer, which takes a round trip, and sends the probe.
 func (p *probe) connect() {
 	w := p.from.w
-	w.stats.Requests[MethodHello].add(headerBytes, 0)
-	at, ok := w.net.transmitVia(p.from, p.via, p.to, headerBytes, true)
+	at, ok := w.net.transmitVia(p.from, p.via, p.to, message{method: MethodHello, request: true, size: headerBytes})
 	switch oneWay := at - w.now; {
 	case p.via == nil && w.net.rejects(p.from, p.to):
 		p.deliver(rejectDelay, reach.NoAnswer)
@@ -102,10 +101,7 @@ func (p *probe) answer() {
 // respond sends the probe's answer from the host h back through the bridges via.
 func (p *probe) respond(via []*Host, h *Host, a reach.Answer) {
 	w := h.w
-	if h == p.to { // a bridge's own answer is the response to the request for the bridge, which has been counted
-		w.stats.Answers[MethodHello].add(headerBytes, 0)
-	}
-	if at, ok := w.net.transmitVia(p.from, via, h, headerBytes, false); ok {
+	if at, ok := w.net.transmitVia(p.from, via, h, message{method: MethodHello, size: headerBytes}); ok {
 		p.deliver(at-w.now, a)
 	}
 }

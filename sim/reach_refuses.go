@@ -14,11 +14,11 @@ func (h *Host) refuses(ctx context.Context, addr string) bool {
 	if w.net.rejects(h, to) {
 		return true
 	}
-	there, arrives := w.net.transmitVia(h, nil, to, headerBytes, true)
+	there, arrives := w.net.transmitVia(h, nil, to, message{method: MethodHello, request: true, size: headerBytes})
 	if !arrives || to.state != exited {
 		return false
 	}
-	back, returns := w.net.transmitVia(h, nil, to, headerBytes, false)
+	back, returns := w.net.transmitVia(h, nil, to, message{method: MethodHello, size: headerBytes})
 	if !returns {
 		return false
 	}

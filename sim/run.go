@@ -33,7 +33,11 @@ func Run(ctx context.Context, s Scenario, observer Observer) (*Result, error) {
 	if closed := r.w.Close(); err == nil {
 		err = closed
 	}
-	return r.result(), err
+	res := r.result()
+	if err == nil {
+		err = res.audit()
+	}
+	return res, err
 }
 
 // runner is a run under way.

@@ -95,7 +95,7 @@ func (r *runner) join(h *Host, kind string) {
 		if st := &r.hosts[h.Number()]; err == nil && st.epoch == epoch {
 			r.admit(h)
 			r.meter.joining(r.w, -1)
-			r.meter.joined()
+			r.meter.event(r.w, countJoin)
 			r.event(kind, h.Number(), "")
 		}
 	})
@@ -215,7 +215,7 @@ func (r *runner) crash(h *Host, returns bool) bool {
 	r.ended(h, returns)
 	st.crashed = !returns
 	st.again = false // otherwise the server would skip the downtime after its next leave
-	r.meter.crashed()
+	r.meter.event(r.w, countCrash)
 	r.traceMember(h, TraceCrash)
 	r.event("crash", h.Number(), "")
 	return true
@@ -285,7 +285,7 @@ func (r *runner) depart(h *Host, returns bool, stop func(h *Host, epoch int32) b
 			r.oracle.Remove(r.w.Now(), n)
 		}
 		r.ended(h, returns)
-		r.meter.left()
+		r.meter.event(r.w, countLeave)
 		r.event("leave", h.Number(), "")
 		if st := &r.hosts[h.Number()]; st.again && returns {
 			st.again = false

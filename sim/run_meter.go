@@ -153,23 +153,21 @@ func (m *meter) joining(w *World, change int) {
 	m.joiners += change
 }
 
-func (m *meter) each(f func(t *Totals)) {
-	f(&m.row)
-	if m.measures {
-		f(&m.totals)
+// event counts a change of the membership.
+func (m *meter) event(w *World, count func(t *Totals)) {
+	count(&m.row)
+	if m.measures || m.warmsUp() && w.Now() == m.warmup { // pass runs after the events of its moment
+		count(&m.totals)
 	}
 }
 
-func (m *meter) joined()  { m.each(func(t *Totals) { t.Joins++ }) }
-func (m *meter) left()    { m.each(func(t *Totals) { t.Leaves++ }) }
-func (m *meter) crashed() { m.each(func(t *Totals) { t.Crashes++ }) }
+func countJoin(t *Totals)  { t.Joins++ }
+func countLeave(t *Totals) { t.Leaves++ }
+func countCrash(t *Totals) { t.Crashes++ }
 
-// count counts an operation that has ended: in the totals if it began in the measured part, and is no preload.
-func (m *meter) count(op *Operation) {
-	m.row.count(op)
-	if op.Begin >= m.warmup && op.Begin < m.duration && !op.Preload {
-		m.totals.count(op)
-	}
+// covers reports whether the totals count an operation: it began in the measured part, and is no preload.
+func (m *meter) covers(op *Operation) bool {
+	return op.Begin >= m.warmup && op.Begin < m.duration && !op.Preload
 }
 
 func (t *Totals) count(op *Operation) {

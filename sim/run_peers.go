@@ -16,7 +16,7 @@ import (
 // PeerTotals is what the users of a peer-to-peer ring notice. It is zero for any other ring.
 type PeerTotals struct {
 	// Reachable counts the operations that began on a running peer that had a copy of their key, or was connected to a
-	// running peer with one. The copy may be stale. Preloads and aborted operations do not count.
+	// running peer with one. The copy may be stale. Only operations in Result.Totals count, except aborted ones.
 	Reachable int `json:"ops_reachable,omitempty"`
 	// Failed is the subset of Reachable that failed, or whose outcome is unknown.
 	Failed int `json:"ops_failed_reachable,omitempty"`
@@ -59,7 +59,7 @@ func (r *runner) reachesCopy(op *Operation) bool {
 }
 
 func (t *PeerTotals) count(op *Operation) {
-	if !op.reachesCopy || op.Preload || op.Outcome == Aborted {
+	if !op.reachesCopy || op.Outcome == Aborted {
 		return
 	}
 	t.Reachable++

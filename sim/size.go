@@ -14,6 +14,28 @@ const (
 	ballotBytes  = 8 + nodeBytes
 )
 
+// message is what the network knows of a request or a response.
+type message struct {
+	method      Method
+	request     bool
+	lookup      bool // it is part of a lookup of the workload
+	duplicate   bool // the network has made this copy, so no server has sent it
+	size, wired int  // see requestSize
+}
+
+// countHop counts one hop of a message. Nothing else counts sent messages, so the totals agree with the hosts' traffic.
+func (w *World) countHop(from *Host, m message) {
+	from.traffic.Sent += uint64(m.size)
+	if m.request {
+		w.stats.Requests[m.method].add(m.size, m.wired)
+	} else {
+		w.stats.Answers[m.method].add(m.size, m.wired)
+	}
+	if m.lookup {
+		w.stats.Lookups.add(m.size, m.wired)
+	}
+}
+
 func (c *Count) add(size, wired int) {
 	c.Messages++
 	c.Bytes += uint64(size)

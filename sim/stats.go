@@ -1,6 +1,7 @@
 package sim
 
-// Stats holds the counters of a World. They are cumulative unless marked as current.
+// Stats holds the counters of a World. They are cumulative unless marked as current. A message counts each time that a
+// server sends it to another host, so a bridged message counts on each of its hops.
 type Stats struct {
 	Steps    uint64         // steps executed
 	Requests [Methods]Count // requests sent, by method

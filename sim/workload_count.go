@@ -59,8 +59,11 @@ func (c *client) unserved(preload bool) {
 }
 
 func (r *runner) report(op *Operation) {
-	r.meter.count(op)
-	r.peers.count(op)
+	r.meter.row.count(op)
+	if r.meter.covers(op) {
+		r.meter.totals.count(op)
+		r.peers.count(op)
+	}
 	if r.observer.Counted != nil {
 		r.observer.Counted(op)
 	}
