@@ -156,6 +156,7 @@ type gossiping struct {
 	probeRand    Rand              // of the latency of probes
 	exchangeRand Rand              // who exchanges everything with whom, and when
 	misses       Rand              // whom news misses
+	belated      Rand              // of tellBelatedly
 	alive        []*member         // by what has been noticed, by identifier of the first node
 	sorted       []ring.Ref        // the nodes of alive, by identifier; nil if alive has changed
 	latest       map[int32]*member // by number of the host
@@ -170,6 +171,8 @@ type member struct {
 	nodes []ring.Ref
 	up    bool
 
+	noticed time.Duration // when the first server declares it dead, once it is not up
+
 	missed []func() // have it told what news has not, when it exchanges everything with somebody
 }
 
@@ -178,6 +181,7 @@ func (g *gossiping) init(w *World) {
 	g.probeRand = stream(w.options.Seed, "probes", 0)
 	g.exchangeRand = stream(w.options.Seed, "exchanges", 0)
 	g.misses = stream(w.options.Seed, "misses", 0)
+	g.belated = stream(w.options.Seed, "belated news", 0)
 	g.latest = make(map[int32]*member)
 }
 
@@ -230,6 +234,11 @@ func (g *gossiping) joined(h *Host) {
 		g.alive = slices.Insert(g.alive, at, m)
 	}
 	g.introduce(m, slices.Clone(g.alive))
+	for _, o := range g.alive {
+		if !o.up && g.connected(m, o) { // the list that the newcomer gets still has it
+			g.tellBelatedly(m, o)
+		}
+	}
 	g.probe(m, g.probeRand.IntN(len(g.alive)))
 	g.exchange(m)
 	if o := g.alive[g.exchangeRand.IntN(len(g.alive))]; o.up {
@@ -349,17 +358,31 @@ func (g *gossiping) lost(h *Host, noticed time.Duration, tell func(m *member, ho
 	if m == nil || !m.up {
 		return
 	}
-	m.up = false
+	m.up, m.noticed = false, g.w.now+noticed
 	g.w.At(g.w.now+noticed, func() {
 		if at, found := g.indexOf(m); found && g.alive[at] == m {
 			g.alive, g.sorted = slices.Delete(g.alive, at, at+1), nil
 		}
 	})
-	tell(m, func() bool {
-		now := g.latest[h.number]
-		return !now.up || now.nodes[0] != m.nodes[0]
-	})
+	tell(m, func() bool { return g.isGone(m) })
+	for _, o := range g.alive {
+		if o.up && !g.connected(m, o) { // the partition may end before that side has declared the other dead
+			g.tellBelatedly(o, m)
+		}
+	}
 	g.falseAlarm(m)
+}
+
+// isGone reports whether a member that has ended has not returned.
+func (g *gossiping) isGone(m *member) bool {
+	now := g.latest[m.host.number]
+	return !now.up || now.nodes[0] != m.nodes[0]
+}
+
+// tellBelatedly reports the end of m to a member that was out of reach of that news, or had not joined yet.
+func (g *gossiping) tellBelatedly(o, m *member) {
+	after := max(0, m.noticed-g.w.now) + g.Reach(len(g.alive), 1, &g.belated)
+	g.tellOne(o, m, after, (*node.Process).HearDead, func() bool { return g.isGone(m) })
 }
 
 // falseAlarm reports another, healthy member as dead, with probability Wrong.
@@ -371,8 +394,17 @@ func (g *gossiping) falseAlarm(but *member) {
 	if m == but || !m.up {
 		return
 	}
-	g.tell(m, 0, (*node.Process).HearDead, m.isUp)
-	g.tell(m, g.Object, (*node.Process).HearAlive, m.isUp)
+	// As in SWIM, the refutation has a higher incarnation number, so a report that arrives after it is ignored.
+	refuted := map[*node.Process]bool{}
+	g.tell(m, 0, func(p *node.Process, ctx context.Context, nodes []ring.Ref) {
+		if !refuted[p] {
+			p.HearDead(ctx, nodes)
+		}
+	}, m.isUp)
+	g.tell(m, g.Object, func(p *node.Process, ctx context.Context, nodes []ring.Ref) {
+		refuted[p] = true
+		p.HearAlive(ctx, nodes)
+	}, m.isUp)
 }
 
 // hearing is what a member is told of another.
