@@ -40,7 +40,7 @@ func (s Scenario) Warnings() []string {
 
 // dataSettings has the prefixes of the settings that only affect servers that store keys.
 var dataSettings = strings.Fields(`disk. node.hedge-delay node.max-clock-ahead node.max-key-bytes node.max-value-bytes
-	node.tombstone-grace node.fixed-tombstone-grace node.repair- node.batch- node.write-quorum node.read-quorum node.grace
+	node.tombstone-grace node.fixed-tombstone-grace node.repair- node.batch- node.write-quorum node.read-quorum node.grace node.fixed-grace
 	node.forget-dead node.sweep-interval node.settle-delay node.replica-timeout`)
 
 // idleSettings reports the settings that differ from their defaults although nothing in the scenario uses them.
@@ -72,6 +72,7 @@ func (v *validator) idleSettings(s Scenario) {
 			v.bad(path, "little or no effect, because the servers store no keys")
 		}
 	}
+	idle(s.Node.Grace == 0, "node.grace is 0", "node.fixed-grace")
 	idle(s.Node.PlainMaintenance, "node.plain-maintenance is set", "node.heal-interval")
 	idle(!s.Gossip.On, "gossip is off", "gossip.", "node.routing-peers")
 	idle(s.Gossip.On && (s.Gossip.Late == 0 || s.Gossip.LateBy == 0), "a delay needs both late and late-by", "gossip.late")

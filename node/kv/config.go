@@ -62,6 +62,9 @@ type Config struct {
 	// return with its data. The wait is shorter if there is little data to copy. If Grace is 0, the replica is replaced at
 	// once.
 	Grace time.Duration
+	// FixedGrace makes the server wait for all of Grace, however little data it stores. Experiments use it as a fixed
+	// repair delay.
+	FixedGrace bool
 
 	// TombstoneGrace is the minimum time that a tombstone is kept. It must exceed the longest time that a message can
 	// be in flight or a write can be retried. With 0, tombstones are kept forever.

@@ -41,7 +41,7 @@ func durability() *Experiment {
 			{"down", "mean downtime of a server", 4 * time.Hour, 2 * time.Hour},
 			{"permanent", "fraction of failures that destroy the disk", 0.1, 0.1},
 			{"refill", "time that repair needs to send one server's worth of data", 6 * time.Hour, 2 * time.Hour},
-			{"grace", "how long the ring waits for a down server before replacing its replicas", time.Duration(0), time.Duration(0)},
+			{"grace", "how long the ring waits for a down server before replacing its replicas; unlike chordd --grace, a fixed time", time.Duration(0), time.Duration(0)},
 			{"patience", "grace periods for the replayed ring policy", patiences(), patiences()},
 			{"look", "interval between inspections of all disks", 3 * time.Hour, time.Hour},
 			{"duration", "virtual time with churn", 30 * 24 * time.Hour, 48 * time.Hour},

@@ -53,7 +53,7 @@ type readsOf struct{ Done, Missed, Failed int }
 func (s storage) config() node.Config {
 	c := node.DefaultConfig()
 	c.FingerCandidates, c.Grace, c.ForgetDead = 1, s.Grace, 6*s.Down
-	c.Replicas = s.Replicas
+	c.Replicas, c.FixedGrace = s.Replicas, s.Grace > 0 // as in the replayed policies
 	c.StabilizeInterval, c.StabilizeQuiet = time.Minute, 10*time.Minute
 	c.FixFingersInterval, c.HealInterval = 10*time.Minute, time.Hour
 	c.RepairInterval, c.SweepInterval = time.Hour, 10*time.Minute

@@ -14,6 +14,9 @@ const (
 // policy costs at most twice as much time as the best decision would have. The size of the local store serves as an
 // estimate of the replica's.
 func (o *Owner) grace() time.Duration {
+	if o.Config.FixedGrace {
+		return o.Config.Grace
+	}
 	stored := o.replica.Store.Stats()
 	copying := time.Duration(max(stored.DiskBytes, stored.MemoryBytes)/copyRate) * time.Second
 	return min(o.Config.Grace, max(copying, leastGrace))
