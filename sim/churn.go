@@ -81,7 +81,7 @@ func (d *driver) startPoisson() {
 	}{
 		{d.c.Joins, "joins", "", func(_ *Rand, effect *Effect) {
 			effect.happen()
-			d.r.join(d.r.newcomer(), "join")
+			d.r.join(d.r.newcomer(d.c.Class), "join")
 		}},
 		{d.c.Leaves, "leaves", d.floorReason() + ", or the leave did not finish", func(r *Rand, effect *Effect) { d.take(r, true, effect) }},
 		{d.c.Crashes, "crashes", d.floorReason(), func(r *Rand, effect *Effect) { d.take(r, false, effect) }},
@@ -113,9 +113,9 @@ func (d *driver) repeat(r *Rand, mean time.Duration, do func(r *Rand)) {
 
 // take stops a random member, unless the ring is at its floor.
 func (d *driver) take(r *Rand, graceful bool, effect *Effect) {
-	victims := d.r.draw(1, r.Uint64()) // drawn in any case, so that the next draw does not depend on how many there are
+	victims := d.r.draw(d.r.ofClass(d.c.Class, d.r.members), 1, r.Uint64()) // drawn in any case, so that the next draw does not depend on how many there are
 	effect.due(1)
-	if len(d.r.members) > d.floor() {
+	if len(d.r.members) > d.floor() && len(victims) > 0 {
 		d.takeDown(r, victims[0], graceful, effect)
 	}
 }
@@ -131,7 +131,11 @@ func (d *driver) floor() int {
 }
 
 func (d *driver) floorReason() string {
-	return "the ring was at or below its floor of " + strconv.Itoa(d.floor())
+	reason := "the ring was at or below its floor of " + strconv.Itoa(d.floor())
+	if d.c.Class != "" {
+		reason += ", or the class had no server in it"
+	}
+	return reason
 }
 
 // takeDown stops a server, and brings it back after a time if the scenario says so.
@@ -155,7 +159,7 @@ func (d *driver) startFlashCrowd() {
 	for i := range d.c.Count {
 		t := d.c.From + d.c.Within*time.Duration(i)/time.Duration(d.c.Count)
 		d.at(t, func() {
-			h := d.r.newcomer()
+			h := d.r.newcomer(d.c.Class)
 			d.r.join(h, "join")
 			joins.realize()
 			if stay == nil {
@@ -182,13 +186,13 @@ func (d *driver) startGroups() {
 		failures.happen()
 		group := 1 + r.IntN(d.r.s.Groups)
 		d.r.event("group", -1, strconv.Itoa(group))
-		for i := range d.r.hosts {
-			if d.r.group(i) != group || d.r.hosts[i].phase != phaseMember || !r.chance(share) {
+		for _, h := range d.r.group(group) {
+			if d.r.hosts[h.Number()].phase != phaseMember || !r.chance(share) {
 				continue
 			}
 			crashes.due(1)
 			if len(d.r.members) > d.floor() {
-				d.takeDown(r, d.r.w.Host(i), false, crashes)
+				d.takeDown(r, h, false, crashes)
 			}
 		}
 	})

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"math"
+	"slices"
 	"strconv"
 	"time"
 )
@@ -18,19 +19,51 @@ type slot struct {
 // returnNone is for a server that another entry has taken down, and will bring back.
 const returnNone = "none"
 
-// core returns the number of servers that the entry spares. They have the lowest numbers.
-func (c *Churn) core(nodes int) int { return int(math.Round(c.Stable * float64(nodes))) }
+// withSessions returns the servers to which an entry applies: those of its class, except for the stable ones.
+func (s *Scenario) withSessions(c Churn) span {
+	servers := s.servers(c.Class)
+	servers.first += int(math.Round(c.Stable * float64(servers.len())))
+	return servers
+}
 
-// startSessions gives sessions to the initial servers outside the stable core.
+// steadyAbsent returns the share of the time that a server is down in the long run.
+func (c *Churn) steadyAbsent() float64 {
+	on, _ := newSessions(c.On) // the mean of a missing or invalid distribution is 0
+	off, _ := newSessions(c.Off)
+	return off.mean() / (on.mean() + off.mean())
+}
+
+// absent returns a function that reports whether an initial server starts down. Each entry takes the servers with the
+// highest numbers. If that leaves none, server 0 starts the ring.
+func (s *Scenario) absent() func(number int) bool {
+	var spans []span
+	for _, c := range s.Churn {
+		servers := s.withSessions(c)
+		count := c.Absent * float64(servers.len())
+		if c.Absent == AbsentSteady {
+			count = math.Round(c.steadyAbsent() * float64(servers.len()))
+		}
+		spans = append(spans, span{servers.end - int(count), servers.end})
+	}
+	down := func(number int) bool { return slices.ContainsFunc(spans, func(s span) bool { return s.has(number) }) }
+	for number := range s.Nodes {
+		if !down(number) {
+			return down
+		}
+	}
+	return func(number int) bool { return number > 0 }
+}
+
+// startSessions gives sessions to the initial servers to which the entry applies.
 func (d *driver) startSessions() {
 	r := d.r
 	on, off := mustSessions(d.c.On), mustSessions(d.c.Off)
 	ends := d.newEffect("departures", "the server was already down, or did not finish its leave")
-	present := r.s.Nodes - r.s.absent()
-	for i := d.c.core(r.s.Nodes); i < r.s.Nodes; i++ {
+	servers, absent := r.s.withSessions(d.c), r.s.absent()
+	for i := servers.first; i < servers.end; i++ {
 		s := &slot{d: d, host: r.w.Host(i), rand: NewRand(r.s.Seed, "sessions "+strconv.Itoa(d.number), i), on: on, off: off, ends: ends}
 		from := d.c.From
-		if i < present {
+		if !absent(i) {
 			if r.s.Start == StartJoin {
 				from = max(from, time.Duration(i)*r.s.JoinInterval)
 			}

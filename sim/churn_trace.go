@@ -13,11 +13,21 @@ type tracePlan struct {
 	initial []map[string]int  // by churn entry: the host number for each name that is not a new server
 	down    map[int]bool      // hosts that start down, because their first event says so
 	names   map[string]string // what the traces call a server, by Host.serverName; new servers are added as they join
+
+	numbered int // initial servers that the traces name by number
+	named    int // other servers of the traces that are up at the start
 }
 
 // planTraces reads the traces. The first event of a server says whether it is up at the start.
 func (s *Scenario) planTraces() (tracePlan, []Problem) {
-	p := tracePlan{make([]*Trace, len(s.Churn)), make([]map[string]int, len(s.Churn)), map[int]bool{}, map[string]string{}}
+	p := tracePlan{traces: make([]*Trace, len(s.Churn)), initial: make([]map[string]int, len(s.Churn)), down: map[int]bool{}, names: map[string]string{}}
+	if s.Nodes < 1 || s.Nodes > maxNodes {
+		return p, nil // Validate reports that
+	}
+	numbers := s.Nodes
+	if s.Nodes == s.defaultNodes { // the traces may have set it, which must not turn further names into numbers
+		numbers = DefaultScenario().Nodes
+	}
 	var v validator
 	numbered := map[int]bool{}
 	named := make([][]string, len(s.Churn)) // servers that are up at the start, and need a number
@@ -37,20 +47,23 @@ func (s *Scenario) planTraces() (tracePlan, []Problem) {
 		for _, e := range t.firstEvents() {
 			n, err := strconv.Atoi(e.Node)
 			switch {
-			case err == nil && n >= 0 && n < s.Nodes && strconv.Itoa(n) == e.Node:
+			case err == nil && n >= 0 && n < numbers && strconv.Itoa(n) == e.Node:
 				if !numbered[n] && !e.departs() {
 					p.down[n] = true
 				}
 				p.initial[i][e.Node], numbered[n] = n, true
 			case e.departs():
-				named[i] = append(named[i], e.Node)
+				named[i], p.named = append(named[i], e.Node), p.named+1
 			}
 		}
 	}
-	next := s.Nodes - s.absent() - 1
+	next, absent := s.Nodes-1, s.absent()
+	if p.numbered = len(numbered); s.defaultNodes == 1 && s.Nodes == 1 && p.named == 0 {
+		p.nameFounder()
+	}
 	for i, names := range named {
 		for _, name := range names {
-			for numbered[next] {
+			for numbered[next] || next >= 0 && absent(next) {
 				next--
 			}
 			p.initial[i][name] = next
@@ -65,14 +78,46 @@ func (s *Scenario) planTraces() (tracePlan, []Problem) {
 			p.names[strconv.Itoa(initial[name])] = name
 		}
 	}
-	p.keepFounder(s.Nodes - s.absent())
+	p.keepFounder(s.Nodes, absent)
 	return p, v.problems
 }
 
+// nameFounder makes the only initial server the first one that joins, so that the ring has no server besides the traces'.
+func (p *tracePlan) nameFounder() {
+	for i, t := range p.traces {
+		if t == nil {
+			continue
+		}
+		if j := slices.IndexFunc(t.Events, func(e TraceEvent) bool { return e.Kind == TraceJoin }); j >= 0 {
+			p.initial[i][t.Events[j].Node] = 0
+			return
+		}
+	}
+}
+
+// followsTraces reports whether the initial servers are those of traces: the scenario has a trace, and neither classes
+// nor sessions, which describe the initial servers themselves.
+func (s *Scenario) followsTraces() bool {
+	has := func(kind string) bool {
+		return slices.ContainsFunc(s.Churn, func(c Churn) bool { return c.Kind == kind })
+	}
+	return has(ChurnTrace) && !has(ChurnSessions) && len(s.Classes) == 0
+}
+
+// deriveNodes sets Nodes for a file that omits it and follows traces. If it names a server by number, the default stays.
+func (s *Scenario) deriveNodes() {
+	if !slices.ContainsFunc(s.Faults, func(f Fault) bool { return len(f.Nodes) > 0 }) {
+		if p, _ := s.planTraces(); p.numbered == 0 { // the validation reports the problems
+			s.Nodes = max(1, p.named)
+		}
+	}
+	s.defaultNodes = s.Nodes
+}
+
 // keepFounder lets the first server that joins start the ring at time 0, if all present servers would start down.
-func (p *tracePlan) keepFounder(present int) {
-	for n := range present {
-		if !p.down[n] {
+func (p *tracePlan) keepFounder(nodes int, absent func(int) bool) {
+	for n := range nodes {
+		if !p.down[n] && !absent(n) {
 			return
 		}
 	}
@@ -81,7 +126,7 @@ func (p *tracePlan) keepFounder(present int) {
 			continue
 		}
 		for _, e := range t.Events {
-			if n, ok := p.initial[i][e.Node]; ok && n < present && e.Kind == TraceJoin {
+			if n, ok := p.initial[i][e.Node]; ok && !absent(n) && e.Kind == TraceJoin {
 				delete(p.down, n)
 				return
 			}
@@ -166,8 +211,13 @@ func (d *driver) startTrace() {
 					return
 				}
 				effect.due(1)
-				if !redundant {
-					s.join(r, e.Node, effect)
+				switch {
+				case redundant:
+				case s.host == nil:
+					s.host = d.addServer(e, servers[e.Replaces])
+					effect.realize()
+				default:
+					s.join(r, effect)
 				}
 			})
 		case TraceLeave, TraceCrash:
@@ -183,18 +233,25 @@ func (d *driver) startTrace() {
 	}
 }
 
-func (s *tracedServer) join(r *runner, name string, effect *Effect) {
-	if s.host == nil {
-		s.host = r.newcomer()
-		r.plan.names[s.host.serverName()] = name
-		r.join(s.host, "join")
-		effect.realize()
-		return
+// addServer starts a new server of a trace. old is the server that it replaces, or nil.
+func (d *driver) addServer(e TraceEvent, old *tracedServer) (h *Host) {
+	if old != nil && old.host != nil {
+		h = d.r.replacement(old.host)
+	} else {
+		h = d.r.newcomer(d.c.Class)
 	}
+	d.r.plan.names[h.serverName()] = e.Node
+	d.r.join(h, "join")
+	return h
+}
+
+func (s *tracedServer) join(r *runner, effect *Effect) {
 	s.down = false
 	switch st := &r.hosts[s.host.Number()]; {
 	case st.phase == phaseAway && st.epoch == 0 && r.plan.down[s.host.Number()]:
 		r.join(s.host, "join")
+		effect.realize()
+	case r.w.Now() == 0 && st.phase == phaseMember: // it has started the ring
 		effect.realize()
 	case st.phase == phaseAway && st.returns || st.phase == phaseLeaving:
 		r.comeBack(s.host, ReturnSame)
@@ -202,12 +259,15 @@ func (s *tracedServer) join(r *runner, name string, effect *Effect) {
 	}
 }
 
-// traceMember reports a change of the membership to Observer.Member. A trace cannot replay anything after
-// Scenario.Duration, and traceReturns has reported the restarts that follow it.
+// traceMember reports a change of the membership to Observer.Member. It omits changes after Scenario.Duration, which a
+// replay of the trace would not reach. traceReturns has already reported the restarts among them.
 func (r *runner) traceMember(h *Host, kind string) {
 	if r.observer.Member != nil && r.w.Now() <= r.s.Duration {
 		server := h.serverName()
-		r.observer.Member(TraceEvent{At: r.w.Now(), Node: server, Kind: kind, Name: r.plan.names[server]})
+		r.observer.Member(TraceEvent{
+			At: r.w.Now(), Node: server, Kind: kind, Name: r.plan.names[server],
+			Replaces: r.replaced[server], Class: r.class(h).Name, Group: int(h.seat.group),
+		})
 	}
 }
 

@@ -149,17 +149,13 @@ func (r *runner) victims(f Fault, rng *Rand) []*Host {
 			}
 		}
 	case f.Group > 0:
-		for i := range r.hosts {
-			if r.group(i) == f.Group {
-				hosts = append(hosts, r.w.Host(i))
-			}
-		}
+		hosts = r.group(f.Group)
 	case count > 0:
 		kind := f.kind()
 		if kind.spares > 0 {
 			count = min(count, len(r.remaining())-kind.spares)
 		}
-		hosts = r.draw(max(1, kind.least, count), rng.Uint64())
+		hosts = r.draw(r.members, max(1, kind.least, count), rng.Uint64())
 	}
 	return hosts
 }

@@ -73,7 +73,7 @@ func cutLimit(numbers []int, rank func(a, b int) float64, probability float64) f
 // that is not a member yet gets its side from its number.
 func (r *runner) bridge(f injection) func() {
 	isBridge := positions(f.hosts)
-	others := slices.DeleteFunc(r.draw(len(r.members), f.rng.Uint64()), func(h *Host) bool { return slices.Contains(f.hosts, h) })
+	others := slices.DeleteFunc(r.draw(r.members, len(r.members), f.rng.Uint64()), func(h *Host) bool { return slices.Contains(f.hosts, h) })
 	index := positions(others)
 	side := func(number int) int {
 		if i, ok := index[number]; ok {

@@ -122,3 +122,32 @@ func TestGossipOfAPartition(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// Whatever has happened, every server's list in the end has exactly the other servers that run.
+func TestGossipListsConverge(t *testing.T) {
+	const ring = "nodes: 10\nduration: 3m\nnetwork: {latency: {model: constant, mean: 5ms}}\n"
+	const churn = "churn: [{kind: sessions, until: 30s, on: {mean: 40s}, return: new}]\n"
+	for name, text := range map[string]string{
+		"joins before a crash is detected": churn + "gossip: {on: true, sync: 10s}",
+		"false reports that come late":     churn + "gossip: {on: true, sync: 10s, wrong: 1, late: 0.5, late-by: 20s}",
+		"a crash in a brief partition": "gossip: {on: true, sync: 10s}\n" +
+			"faults: [{kind: partition, at: 1s, for: 500ms}, {kind: crash, at: 1200ms, count: 2}]",
+		"everything": "gossip: {on: true, sync: 10s, retransmit: 1, wrong: 0.3, late: 0.2, late-by: 9s}\n" +
+			"churn: [{kind: poisson, until: 40s, joins: 0.2, leaves: 0.1, crashes: 0.2, off: {mean: 9s}, floor: 6}]\n" +
+			"faults: [{kind: partition, every: 10s, for: 4s, until: 40s, count: 2}]",
+	} {
+		s := parse(t, ring+text)
+		for seed := range testtier.Pick[uint64](1, 25) {
+			s.Seed = seed + 1
+			runScenario(t, s, sim.Observer{Start: func(w *sim.World) {
+				w.At(s.Duration-time.Second, func() {
+					for _, h := range w.Hosts() {
+						if want := w.Stats().Running - 1; h.Running() && h.Process().Status().Heard != want {
+							t.Errorf("%s, seed %d: %s lists %d servers, want %d", name, s.Seed, h.Addr(), h.Process().Status().Heard, want)
+						}
+					}
+				})
+			}})
+		}
+	}
+}

@@ -29,12 +29,14 @@ type Host struct {
 
 	traffic Traffic // while a server runs, the current time must be added to Up
 
+	seat        seat
 	number      int32
 	incarnation uint32 // how often a process was started, whoever it was
 	generation  uint32 // how often Replace gave it another identity
 	state       machineState
 	paused      bool
 	founder     bool // World.Bootstrap has started the process
+	positioned  bool // runner.position has seen the present identity
 }
 
 type machineState uint8
@@ -108,12 +110,14 @@ func numberOf(addr string) (number int32, ok bool) {
 func (h *Host) init(w *World, number int, addr string) {
 	h.w, h.number, h.addr = w, int32(number), addr
 	h.rand = stream(w.options.Seed, "node", int64(number))
+	h.seat.group = int32(1 + number%max(1, w.options.Zones))
 	h.draw()
 	h.sendQueues = new(sendQueues)
 }
 
 // draw gives the host an identity.
 func (h *Host) draw() {
+	h.positioned = false
 	if given := h.w.options.Servers; int(h.number) < len(given) && h.generation == 0 {
 		h.id = given[h.number].ID
 		return
@@ -144,8 +148,8 @@ func (h *Host) Identity() node.Identity {
 	}
 	if given := h.w.options.Servers; int(h.number) < len(given) {
 		id.VNodes, id.Zone = given[h.number].VNodes, given[h.number].Zone
-	} else if zones := h.w.options.Zones; zones > 0 {
-		id.Zone = ring.Zone(1 + int(h.number)%zones)
+	} else if h.w.options.Zones > 0 {
+		id.Zone = ring.Zone(h.seat.group)
 	}
 	return id
 }

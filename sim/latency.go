@@ -27,6 +27,19 @@ func newLatency(spec LatencySpec, seed uint64) (Latency, error) {
 	return NewInternet(seed), nil
 }
 
+// meanRoundTrip returns the mean time of a message from one host to another and back. For a random model of another
+// package, it returns one sample.
+func meanRoundTrip(l Latency, a, b int) time.Duration {
+	switch l := l.(type) {
+	case UniformLatency:
+		return l.Min + l.Max
+	case Exponential:
+		return 2 * time.Duration(l)
+	}
+	r := NewRand(uint64(a), "round trip", b)
+	return l.OneWay(a, b, r) + l.OneWay(b, a, r)
+}
+
 // Constant is a latency model in which every message has the same delay.
 type Constant time.Duration
 

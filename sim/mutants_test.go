@@ -302,7 +302,7 @@ func (m mutant) scene(t *testing.T) sim.Scenario {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.Seed = m.seed
+	s.Seed, s.IDs = m.seed, sim.IDsRandom // choosing IDs would take longer than most runs
 	return s
 }
 

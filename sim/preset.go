@@ -18,12 +18,12 @@ const (
 )
 
 // UsePreset selects a preset, and replaces all protocol parameters (Scenario.Node) with the preset's values. The
-// preset "chordd" has all of chordd's defaults, so it also sets VNodes, Placement and Gossip.On. Validate reports an
-// unknown name.
+// preset "chordd" has all of chordd's defaults, so it also sets VNodes, Placement, IDs and Gossip.On. Validate reports
+// an unknown name.
 func (s *Scenario) UsePreset(name string) {
 	s.Preset, s.Node = name, presetConfig(name)
 	if name == defaults.Preset {
-		s.VNodes, s.Placement, s.Gossip.On = defaults.VNodes, defaults.Placement.String(), true
+		s.VNodes, s.Placement, s.IDs, s.Gossip.On = defaults.VNodes, defaults.Placement.String(), IDsChosen, true
 	}
 }
 
@@ -73,7 +73,7 @@ func decodeScenario(text []byte) (Scenario, *yamlfile.Result) {
 
 // presetPaths returns the fields whose defaults may depend on the preset or on node.peer-to-peer.
 func presetPaths() []string {
-	paths := []string{"vnodes", "placement", "gossip.on"}
+	paths := []string{"vnodes", "placement", "ids", "gossip.on"}
 	for _, name := range yamlfile.FieldNames(reflect.TypeFor[node.Config]()) {
 		paths = append(paths, "node."+name)
 	}

@@ -26,6 +26,7 @@ type Result struct {
 	Revived  int           // servers that had crashed for good, and were restarted because of Scenario.Revive
 	Effects  []Effect      // what each churn, fault and workload entry did; empty if the run ended before Scenario.Duration
 	Traffic  []Traffic     // by host number
+	Classes  []ClassTotals // in the order of Scenario.Classes
 
 	Violation *Violation // the failed check, which Run also returns as its error
 }
@@ -49,6 +50,13 @@ type Totals struct {
 	Deletes  OpTotals
 	Changes  OpTotals // compare-and-swap, increment and touch operations
 	Commands OpTotals // operations of the workloads of Redis commands, such as OpQueue
+}
+
+// ClassTotals is the part of a run's results that belongs to one class of servers. An operation belongs to the class of
+// the server that issues it.
+type ClassTotals struct {
+	Name   string
+	Totals Totals // without JoiningSeconds and the inspections of keys; of all messages, only Sent.Bytes is counted
 }
 
 // MessagesPerNode returns the mean number of messages that a live server sent per second.
@@ -150,6 +158,11 @@ type Operation struct {
 	owed     ackedWrite  // for a get: the newest acknowledged write at its start
 	counted  bool        // its outcome has been reported to the meter
 
+	// Class and Direct are set only for Observer.Counted. Direct is the mean round trip between From and Owner in the
+	// latency model, without faults and queues.
+	Class  string
+	Direct time.Duration
+
 	reachesCopy bool // see PeerTotals.Reachable
 }
 
@@ -179,6 +192,18 @@ type Observer struct {
 	// Member receives the starts of joins and leaves, and the crashes, as the rows of a trace that repeats them.
 	// The last rows are joins at the end of Scenario.Duration, for the servers that are down but would return.
 	Member func(TraceEvent)
+	// Server receives each server when it first starts.
+	Server func(Server)
+}
+
+// Server says where a server stands.
+type Server struct {
+	Name  string // as in TraceEvent.Node
+	Host  int
+	Class string     // empty if the scenario has no classes
+	Group int        // from 1
+	Site  string     // name or number in the latency matrix; empty for the other models
+	Nodes []ring.Ref // its positions on the ring
 }
 
 // LookupAttempt is one finished attempt of a lookup of the workload.

@@ -60,9 +60,11 @@ type runner struct {
 	seeds   *Rand     // draws who is asked for the way into the ring
 	faults  faultState
 	plan    tracePlan
+	matrix  *Matrix // nil for the other latency models
 	clients []*client
 	effects []*Effect
 
+	replaced  map[string]string // for Observer.Member: the server that each server has replaced, by Host.serverName
 	frontends map[int]*frontend // by host number
 	commands  *commands         // nil if the workload has no Redis commands
 
@@ -94,6 +96,10 @@ func newRunner(s Scenario, observer Observer) (*runner, error) {
 	r := &runner{
 		s: s, observer: observer, oracle: NewOracle(time.Minute+s.longestTimeout(), s.Node.Successors), seeds: NewRand(s.Seed, "seeds", 0),
 		frontends: make(map[int]*frontend), slice: time.Millisecond, ackedWrites: ackedWrites{keys: make(map[string]ackedWrite), ahead: s.Node.MaxClockAhead},
+	}
+	r.replaced = make(map[string]string)
+	if m, ok := latency.(*Matrix); ok {
+		r.matrix, latency = m, seated{r}
 	}
 	var problems []Problem
 	if r.plan, problems = s.planTraces(); len(problems) > 0 {
@@ -210,12 +216,18 @@ func (r *runner) run(ctx context.Context) error {
 
 // begin makes the hosts of the start and sets everything going.
 func (r *runner) begin() error {
-	hosts, present := r.w.addHosts(r.s.Nodes), r.s.Nodes-r.s.absent()
-	starting := slices.DeleteFunc(slices.Clone(hosts[:present]), func(h *Host) bool { return r.plan.down[h.Number()] })
+	hosts, absent := r.w.addHosts(r.s.Nodes), r.s.absent()
+	for class, servers := range r.s.spans() {
+		for _, h := range hosts[servers.first:servers.end] {
+			r.install(h, r.seatOf(class, h.Number()))
+		}
+	}
+	starting := slices.DeleteFunc(slices.Clone(hosts), func(h *Host) bool { return absent(h.Number()) || r.plan.down[h.Number()] })
 	founders := len(starting)
 	if r.s.Start == StartJoin {
 		founders = 1
 	}
+	r.position(starting[:founders]...)
 	if err := r.w.bootstrap(starting[:founders]); err != nil {
 		return err
 	}
@@ -253,14 +265,6 @@ func (r *runner) begin() error {
 	r.startFaults()
 	r.startWorkload()
 	return nil
-}
-
-// absent returns how many of the processes begin away: those with the highest numbers.
-func (s Scenario) absent() (n int) {
-	for _, c := range s.Churn {
-		n = max(n, int(c.Absent*float64(s.Nodes-c.core(s.Nodes))))
-	}
-	return min(n, s.Nodes-1)
 }
 
 // advance lets time pass until a moment, and writes the rows of the series on the way.
@@ -370,7 +374,7 @@ func (r *runner) result() *Result {
 	}
 	res := &Result{
 		Scenario: r.s, Rows: r.meter.rows, Totals: r.meter.totals, Stats: r.w.Stats(), End: r.w.Now(), Healed: r.meter.healed, Checksum: r.w.Checksum(),
-		Ring: r.ring, Keys: r.keys, Peers: r.peers, Revived: r.revived, Traffic: r.meter.traffic,
+		Ring: r.ring, Keys: r.keys, Peers: r.peers, Revived: r.revived, Traffic: r.meter.traffic, Classes: r.meter.classTotals(),
 	}
 	res.Totals.Unavailable, res.Totals.Inspections = r.samples.unavailable/float64(max(1, r.samples.withKeys)), r.samples.withKeys
 	if r.calm {

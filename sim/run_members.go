@@ -50,20 +50,38 @@ func (r *runner) adopt(h *Host) {
 	r.separate(h)
 }
 
-// group returns the number of the group that a host belongs to, from 1 on.
-func (r *runner) group(number int) int { return number%r.s.Groups + 1 }
+// newcomer returns a host for an additional server of a class; see Churn.Class.
+func (r *runner) newcomer(class string) *Host {
+	place := r.seatOf(r.s.classIndex(class), len(r.hosts))
+	return r.freeHost(place, func(other seat) bool { return other.class == place.class })
+}
 
-// newcomer returns a host for a process that never was a member.
-func (r *runner) newcomer() *Host {
-	for len(r.resting) > 0 && r.w.Now()-r.resting[0].since >= restTime {
-		h := r.w.Host(r.resting[0].number)
-		r.resting = r.resting[1:]
+// replacement returns a host for a new server that takes the place of the one on old.
+func (r *runner) replacement(old *Host) *Host {
+	name := old.serverName()
+	h := r.freeHost(old.seat, func(other seat) bool { return other == old.seat })
+	if r.observer.Member != nil {
+		r.replaced[h.serverName()] = name
+	}
+	return h
+}
+
+// freeHost returns a host that has rested and whose place fits, or else a new host in the given place.
+func (r *runner) freeHost(place seat, fits func(seat) bool) *Host {
+	for i := 0; i < len(r.resting) && r.w.Now()-r.resting[i].since >= restTime; {
+		h := r.w.Host(r.resting[i].number)
+		if !fits(h.seat) {
+			i++
+			continue
+		}
+		r.resting = slices.Delete(r.resting, i, i+1)
 		if !slices.Contains(r.needed(), h.Number()) {
 			h.Replace()
 			return h
 		}
 	}
 	h := r.w.AddHost()
+	r.install(h, place)
 	r.adopt(h)
 	return h
 }
@@ -72,9 +90,12 @@ func (r *runner) newcomer() *Host {
 // members, as one who looks a well-known name up: addresses that were good when the process ended may all be dead by
 // now.
 func (r *runner) join(h *Host, kind string) {
+	if !h.positioned {
+		r.position(h)
+	}
 	st := &r.hosts[h.Number()]
 	st.phase, st.returns, st.crashed = phaseJoining, false, false
-	r.meter.joining(r.w, +1)
+	r.meter.joining(h, +1)
 	r.traceMember(h, TraceJoin)
 	r.disturbed()
 	if r.replicas != nil {
@@ -94,8 +115,8 @@ func (r *runner) join(h *Host, kind string) {
 		}
 		if st := &r.hosts[h.Number()]; err == nil && st.epoch == epoch {
 			r.admit(h)
-			r.meter.joining(r.w, -1)
-			r.meter.event(r.w, countJoin)
+			r.meter.joining(h, -1)
+			r.meter.event(h, countJoin)
 			r.event(kind, h.Number(), "")
 		}
 	})
@@ -147,7 +168,7 @@ func (r *runner) admit(h *Host) {
 	st.phase = phaseMember
 	st.member = int32(len(r.members))
 	r.members = append(r.members, h.Number())
-	r.meter.alive(r.w, +1)
+	r.meter.alive(h, +1)
 	r.membersChanged()
 }
 
@@ -180,16 +201,16 @@ func (r *runner) dismiss(st *account) {
 	r.membersChanged()
 }
 
-// draw returns count members, all if there are fewer, chosen uniformly: those whose numbers come first in an order that
+// draw returns count of the given hosts, all if there are fewer, chosen uniformly: those whose numbers come first in an order that
 // the draw decides. Thus the same draw chooses the same processes in two runs in which nearly the same ones are
 // members, in whatever order they joined.
-func (r *runner) draw(count int, draw uint64) []*Host {
+func (r *runner) draw(numbers []int, count int, draw uint64) []*Host {
 	type ranked struct {
 		rank   uint64
 		number int
 	}
-	all := make([]ranked, 0, len(r.members))
-	for _, n := range r.members {
+	all := make([]ranked, 0, len(numbers))
+	for _, n := range numbers {
 		all = append(all, ranked{scramble(draw ^ scramble(uint64(n)+golden)), n})
 	}
 	slices.SortFunc(all, func(a, b ranked) int { return cmp.Or(cmp.Compare(a.rank, b.rank), a.number-b.number) })
@@ -215,7 +236,7 @@ func (r *runner) crash(h *Host, returns bool) bool {
 	r.ended(h, returns)
 	st.crashed = !returns
 	st.again = false // otherwise the server would skip the downtime after its next leave
-	r.meter.event(r.w, countCrash)
+	r.meter.event(h, countCrash)
 	r.traceMember(h, TraceCrash)
 	r.event("crash", h.Number(), "")
 	return true
@@ -285,7 +306,7 @@ func (r *runner) depart(h *Host, returns bool, stop func(h *Host, epoch int32) b
 			r.oracle.Remove(r.w.Now(), n)
 		}
 		r.ended(h, returns)
-		r.meter.event(r.w, countLeave)
+		r.meter.event(h, countLeave)
 		r.event("leave", h.Number(), "")
 		if st := &r.hosts[h.Number()]; st.again && returns {
 			st.again = false
@@ -306,7 +327,7 @@ func (r *runner) withdraw(h *Host, epoch int32) (left bool) {
 			return r.hosts[h.Number()].epoch == epoch
 		}
 		if r.calm && r.hosts[h.Number()].epoch == epoch {
-			r.meter.alive(r.w, -1) // admit counts it again
+			r.meter.alive(h, -1) // admit counts it again
 			r.admit(h)
 			return false
 		}
@@ -319,9 +340,9 @@ func (r *runner) withdraw(h *Host, epoch int32) (left bool) {
 func (r *runner) ended(h *Host, returns bool) {
 	st := &r.hosts[h.Number()]
 	if st.phase == phaseMember || st.phase == phaseLeaving {
-		r.meter.alive(r.w, -1)
+		r.meter.alive(h, -1)
 	} else if st.phase == phaseJoining {
-		r.meter.joining(r.w, -1)
+		r.meter.joining(h, -1)
 	}
 	r.dismiss(st)
 	st.phase, st.returns = phaseAway, returns
@@ -337,7 +358,7 @@ func (r *runner) ended(h *Host, returns bool) {
 func (r *runner) comeBack(h *Host, how string) *Host {
 	st := &r.hosts[h.Number()]
 	if how == ReturnNew {
-		h = r.newcomer()
+		h = r.replacement(h)
 		r.join(h, "join")
 	} else if st.phase == phaseAway && st.returns && !st.overnight {
 		r.join(h, "restart")

@@ -19,6 +19,7 @@ type meter struct {
 	totals  Totals
 	healed  time.Duration
 	traffic []Traffic
+	classes []classMeter // empty unless the scenario has classes
 
 	series   time.Duration
 	duration time.Duration
@@ -41,6 +42,31 @@ func (m *meter) init(s Scenario) {
 	m.series, m.duration, m.warmup = s.Series, s.Duration, s.Warmup
 	m.row, m.totals = newTotals(2), newTotals(3)
 	m.measures = m.warmup == 0
+	for _, c := range s.Classes {
+		m.classes = append(m.classes, classMeter{ClassTotals: ClassTotals{Name: c.Name, Totals: newTotals(3)}})
+	}
+}
+
+// classMeter measures one class.
+type classMeter struct {
+	ClassTotals
+	live     int
+	liveTime serverTime
+}
+
+func (m *meter) classTotals() (list []ClassTotals) {
+	for _, c := range m.classes {
+		list = append(list, c.ClassTotals)
+	}
+	return list
+}
+
+// total applies a count to the totals of the run, and to those of a class.
+func (m *meter) total(class int32, count func(t *Totals)) {
+	count(&m.totals)
+	if len(m.classes) > 0 {
+		count(&m.classes[class].Totals)
+	}
 }
 
 // maxLatency bounds what the histograms tell apart.
@@ -110,6 +136,9 @@ func (m *meter) sum(now time.Duration) {
 	if m.measures {
 		m.liveTime.add(m.live, now-m.changed)
 		m.joinTime.add(m.joiners, now-m.changed)
+		for i := range m.classes {
+			m.classes[i].liveTime.add(m.classes[i].live, now-m.changed)
+		}
 	}
 	m.changed = now
 }
@@ -136,6 +165,15 @@ func (m *meter) stop(w *World) {
 	m.totals.Measured = w.Now() - m.warmup
 	m.totals.NodeSeconds, m.totals.JoiningSeconds = m.liveTime.seconds(), m.joinTime.seconds()
 	m.traffic = w.traffic()
+	for i := range m.classes {
+		c := &m.classes[i]
+		c.Totals.Measured, c.Totals.NodeSeconds = m.totals.Measured, c.liveTime.seconds()
+		for _, h := range w.hosts {
+			if t := &m.traffic[h.number]; int(h.seat.class) == i {
+				t.Class, c.Totals.Sent.Bytes = c.Name, c.Totals.Sent.Bytes+t.Sent
+			}
+		}
+	}
 	m.measures = false
 }
 
@@ -143,21 +181,24 @@ func (c Count) minus(d Count) Count {
 	return Count{c.Messages - d.Messages, c.Bytes - d.Bytes, c.Wired - d.Wired, c.WireBytes - d.WireBytes}
 }
 
-func (m *meter) alive(w *World, change int) {
-	m.sum(w.Now())
+func (m *meter) alive(h *Host, change int) {
+	m.sum(h.w.Now())
 	m.live += change
+	if len(m.classes) > 0 {
+		m.classes[h.seat.class].live += change
+	}
 }
 
-func (m *meter) joining(w *World, change int) {
-	m.sum(w.Now())
+func (m *meter) joining(h *Host, change int) {
+	m.sum(h.w.Now())
 	m.joiners += change
 }
 
 // event counts a change of the membership.
-func (m *meter) event(w *World, count func(t *Totals)) {
+func (m *meter) event(h *Host, count func(t *Totals)) {
 	count(&m.row)
-	if m.measures || m.warmsUp() && w.Now() == m.warmup { // pass runs after the events of its moment
-		count(&m.totals)
+	if m.measures || m.warmsUp() && h.w.Now() == m.warmup { // pass runs after the events of its moment
+		m.total(h.seat.class, count)
 	}
 }
 

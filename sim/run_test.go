@@ -81,6 +81,8 @@ var shortForms = map[string]func(s *sim.Scenario){
 	"expiry":        func(s *sim.Scenario) { s.Nodes = 12; cutFaults(s, 20*time.Minute) },
 	"churn-weibull": func(s *sim.Scenario) { s.Nodes, s.Duration, s.Warmup = 60, 10*time.Minute, time.Minute },
 	"churn-pareto":  func(s *sim.Scenario) { s.Nodes, s.Duration, s.Warmup = 60, 40*time.Minute, time.Minute },
+
+	"datacenter-and-homes": func(s *sim.Scenario) { s.Duration = 2 * time.Minute },
 }
 
 // cutFaults ends the scenario earlier, without the faults that would come later.

@@ -8,6 +8,7 @@ type Traffic struct {
 	Up       time.Duration // how long a server ran on the host
 	Sent     uint64        // bytes
 	Received uint64        // bytes that were sent to the host while its server ran, and were not dropped at once
+	Class    string        // empty if the scenario has no classes
 }
 
 // resetTraffic discards the traffic of the warm-up.

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"math"
 	"time"
 
 	"github.com/chordkv/chord/node"
@@ -18,11 +19,12 @@ type Scenario struct {
 	Description string
 
 	Seed     uint64        // seeds all random streams; default 1
-	Nodes    int           // initial number of servers
+	Nodes    int           // initial number of servers; default 100, or what the traces of a file need
 	Memory   int           // limit on the estimated memory use, in bytes; default: the available memory
 	VNodes   int           `yaml:"vnodes"` // virtual nodes per server; default 1
 	Groups   int           // number of racks or regions; servers are assigned to them round-robin; default 1
 	Zones    bool          // treat groups as zones and spread replicas across them
+	Classes  []Class       // kinds of servers that differ in their places, links, sessions or requests
 	Duration time.Duration // virtual time with churn, faults and workload
 	Warmup   time.Duration // initial part of Duration; excluded from Result.Totals but included in Result.Rows
 	Heal     time.Duration // time limit for ring and data to recover after Duration; 0 skips the recovery phase
@@ -32,6 +34,7 @@ type Scenario struct {
 	JoinInterval time.Duration // interval between joins with StartJoin; default 100ms
 	Crash        string        // what a crash stops: machine (default, Host.Crash) or process (Host.Kill)
 	Placement    string        // how keys map to ring positions: sha256 (default) or slot, which keeps hash tags together
+	IDs          string        `yaml:"ids"` // random (default), or chosen: servers choose IDs that even out the ring, as chordd does
 
 	// Preset selects the defaults in a scenario file: default, paper or chordd. In Go, call UsePreset, because assigning
 	// to this field does not change Node.
@@ -51,14 +54,31 @@ type Scenario struct {
 	Revive bool
 
 	stated []string // paths of fields that the file sets to the values that its preset implies anyway
+
+	defaultNodes int // the value of Nodes if deriveNodes has set it, and otherwise 0
 }
 
-// The values of Scenario.Start and Scenario.Crash.
+// Class is a kind of server. Churn and workload entries can be limited to a class, which gives it sessions and requests
+// of its own. A server that replaces another one inherits its class, its group and its site.
+type Class struct {
+	Name string
+	// Count or Share says how many of the initial servers belong to the class. Servers are numbered class by class. If the
+	// last class sets neither field, it gets the remaining servers.
+	Count     int
+	Share     float64
+	Groups    []int    // the groups to which its servers are assigned round-robin; default: all
+	Sites     []string // likewise for the sites of a latency matrix, by name or by number from 1
+	Bandwidth int      // replaces Network.Bandwidth, unless it is 0
+}
+
+// The values of Scenario.Start, Scenario.Crash and Scenario.IDs.
 const (
 	StartIdeal   = "ideal"
 	StartJoin    = "join"
 	CrashMachine = "machine"
 	CrashProcess = "process"
+	IDsRandom    = "random"
+	IDsChosen    = "chosen"
 )
 
 // placement returns the rule that the field Placement names.
@@ -116,13 +136,17 @@ type Churn struct {
 	From  time.Duration // start time
 	Until time.Duration // end time; default Scenario.Duration. Servers that are down at that time still return.
 
+	// Class limits the kinds "sessions" and "poisson" to the servers of a class. It is also the class of the servers that
+	// "poisson", "flash-crowd" and "trace" add, which is otherwise the last one.
+	Class string
+
 	// On is the distribution of a server's uptimes, and applies if Kind is "sessions". With that kind of churn, each
 	// server alternates between being up and being down. The field named "Off" gives the distribution of the downtimes.
 	On Distribution
 	// Off is the distribution of a server's downtimes. If the field is not set, the behavior depends on the kind of
 	// churn. With "sessions", a server returns immediately. With "poisson" or "groups", a server never returns.
 	Off    Distribution
-	Absent float64 // fraction of servers that are down at the start, not counting the stable ones
+	Absent float64 // fraction of servers that are down at the start, not counting the stable ones; or AbsentSteady
 	Stable float64 // for "sessions": fraction of the servers that the entry spares; they have the lowest numbers
 
 	// Return says whether a server comes back with its old disk after a downtime. It applies if Kind is "sessions" or
@@ -156,6 +180,9 @@ type Churn struct {
 	Interval time.Duration
 	Share    float64 // fraction of the group's servers that crash; default 1
 }
+
+// AbsentSteady, as Churn.Absent, is the fraction of servers that are down in the steady state. Files call it "steady".
+const AbsentSteady = -math.MaxFloat64
 
 // The kinds of churn, and the values of Churn.Return.
 const (
@@ -199,6 +226,7 @@ type Workload struct {
 	// total for the ring, and random servers issue the operations. With "node", each server issues operations at that
 	// rate.
 	Per   string
+	Class string        // if set, only the servers of this class issue the operations
 	From  time.Duration // start time
 	Until time.Duration // end time; default Scenario.Duration
 	// Batch makes a server start that many operations at once, and pass them to node.Process.DoEach together. Rate still

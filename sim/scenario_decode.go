@@ -38,6 +38,7 @@ var scenarioFormat = yamlfile.Format{
 	Empty:    "the scenario is empty; it must have at least one field, such as nodes: 100",
 	Unlisted: ignoredSettings,
 	Prose:    []string{"description"},
+	Words:    map[string]float64{"absent: steady": AbsentSteady},
 	Examples: map[reflect.Type]string{reflect.TypeFor[LatencySpec](): "model: internet"},
 }
 

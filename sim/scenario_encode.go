@@ -15,7 +15,11 @@ import (
 // YAML returns the scenario as a YAML file, with the seed and all fields that differ from their defaults. It keeps
 // the protocol settings that the scenario's file has stated, so that a change of the preset does not replace them.
 func (s Scenario) YAML() []byte {
-	items := s.encodeStruct("", reflect.ValueOf(s), reflect.ValueOf(s.implied()))
+	base := s.implied()
+	if s.followsTraces() { // a derived number stays omitted, so that it follows a change of the trace
+		base.Nodes = s.defaultNodes
+	}
+	items := s.encodeStruct("", reflect.ValueOf(s), reflect.ValueOf(base))
 	if s.Seed == DefaultScenario().Seed {
 		items = append(items, yaml.MapItem{Key: "seed", Value: s.Seed})
 	}
@@ -46,6 +50,8 @@ func (s *Scenario) encodeValue(path string, v, base reflect.Value) any {
 		return time.Duration(v.Int()).String()
 	case v.Kind() == reflect.Struct:
 		return s.encodeStruct(path, v, base)
+	case v.Kind() == reflect.Float64 && v.Float() == AbsentSteady:
+		return "steady"
 	case v.Kind() == reflect.Float64:
 		return number(strconv.FormatFloat(v.Float(), 'g', -1, 64))
 	case v.Kind() == reflect.Slice:

@@ -58,6 +58,9 @@ func ParseScenario(name string, text []byte) (Scenario, error) {
 	if err := s.resolve(name); err != nil {
 		return Scenario{}, fmt.Errorf("scenario: %w", err)
 	}
+	if !d.Has("nodes") && s.followsTraces() {
+		s.deriveNodes()
+	}
 	for _, p := range append(s.problems(), s.outsideProblems()...) {
 		// What could not be read has its default, about which nothing is to be said.
 		if !slices.ContainsFunc(d.Problems, func(q yamlfile.Problem) bool { return q.Path == p.Path }) {
@@ -107,8 +110,10 @@ func (s Scenario) Files() []string {
 func (s Scenario) fileProblems() []Problem {
 	var v validator
 	if file := s.Network.Latency.File; file != "" {
-		if _, err := readMatrix(file, s.Network.Latency.Unit); err != nil {
+		if m, err := readMatrix(file, s.Network.Latency.Unit); err != nil {
 			v.bad("network.latency.file", "%v", err)
+		} else {
+			v.sites(s.Classes, m)
 		}
 	}
 	_, problems := s.planTraces()

@@ -201,6 +201,7 @@ func TestEveryFieldIsDescribed(t *testing.T) {
 	}
 	s := sim.DefaultScenario()
 	fill(reflect.ValueOf(&s).Elem())
+	s.Classes[0].Sites[0] = "north" // an item of a list must not look like a field
 	names := regexp.MustCompile(`(?m)^[- ]*"?([a-z-]+)"?:`).FindAllSubmatch(s.YAML(), -1)
 	if len(names) < 70 {
 		t.Fatalf("only %d fields in %s", len(names), s.YAML())

@@ -46,6 +46,7 @@ func (s Scenario) problems() []Problem {
 	if s.Zones && s.Groups < 2 {
 		v.bad("zones", "the field \"groups\" must be 2 or more, because each group becomes a zone")
 	}
+	v.classes(s)
 	v.duration("duration", s.Duration, time.Millisecond)
 	v.duration("warmup", s.Warmup, 0)
 	if s.Warmup >= s.Duration {
@@ -63,6 +64,7 @@ func (s Scenario) problems() []Problem {
 	}
 	v.oneOf("crash", s.Crash, CrashMachine, CrashProcess)
 	v.oneOf("placement", s.Placement, ring.BySHA256.String(), ring.BySlot.String(), "")
+	v.oneOf("ids", s.IDs, IDsRandom, IDsChosen, "")
 	v.oneOf("preset", s.Preset, PresetDefault, PresetPaper, defaults.Preset, "")
 	v.nodeConfig(s.Node)
 	v.network(s.Network)
@@ -140,10 +142,10 @@ func (v *validator) network(n Network) {
 
 func (v *validator) churn(path string, c Churn, s Scenario) {
 	fields := map[string][]string{
-		ChurnSessions:   {"on", "off", "absent", "stable", "return", "leave"},
-		ChurnPoisson:    {"joins", "leaves", "crashes", "off", "return", "floor"},
-		ChurnFlashCrowd: {"count", "within", "stay", "leave"},
-		ChurnTrace:      {"file"},
+		ChurnSessions:   {"on", "off", "absent", "stable", "return", "leave", "class"},
+		ChurnPoisson:    {"joins", "leaves", "crashes", "off", "return", "floor", "class"},
+		ChurnFlashCrowd: {"count", "within", "stay", "leave", "class"},
+		ChurnTrace:      {"file", "class"},
 		ChurnGroups:     {"interval", "share", "off", "return", "floor"},
 		churnNights:     {"on", "off", "within", "leave"},
 	}
@@ -155,7 +157,12 @@ func (v *validator) churn(path string, c Churn, s Scenario) {
 	v.distribution(path+".on", c.On, c.Kind == ChurnSessions || c.Kind == churnNights)
 	v.distribution(path+".off", c.Off, c.Kind == churnNights)
 	v.distribution(path+".stay", c.Stay, false)
-	v.fraction(path+".absent", c.Absent)
+	v.class(path, c.Class, s)
+	if c.Absent != AbsentSteady {
+		v.fraction(path+".absent", c.Absent)
+	} else if on, _ := newSessions(c.On); math.IsInf(on.mean(), 1) || math.IsNaN(c.steadyAbsent()) {
+		v.bad(path+".absent", "there is no steady state unless uptimes and downtimes have finite means")
+	}
 	v.fraction(path+".stable", c.Stable)
 	v.fraction(path+".leave", c.Leave)
 	v.fraction(path+".share", c.Share)
@@ -206,7 +213,7 @@ func (v *validator) workload(path string, w Workload, s Scenario) {
 	if !v.oneOf(path+".op", w.Op, OpLookup, OpPut, OpGet, OpDelete, OpCas, OpIncr, OpTouch, OpQueue, OpBank, OpHash, OpZset, OpCounter, opSnapshot) {
 		return
 	}
-	fields := []string{"op", "rate", "per", "clients", "from", "until", "keys", "distribution", "exponent", "timeout"}
+	fields := []string{"op", "rate", "per", "clients", "from", "until", "keys", "distribution", "exponent", "timeout", "class"}
 	if w.Op == OpLookup {
 		fields = append(fields, "retries", "style")
 		v.oneOf(path+".style", w.Style, node.Iterative.String(), node.Recursive.String(), "")
@@ -236,6 +243,9 @@ func (v *validator) workload(path string, w Workload, s Scenario) {
 	}
 	v.only(path, "op: "+w.Op, w, fields...)
 	v.window(path, w.From, w.Until, s)
+	if v.class(path, w.Class, s); w.Class != "" && s.servers(w.Class).len() == 0 {
+		v.bad(path+".class", "the class has no initial server that could issue the operations")
+	}
 	if isCommand(w.Op) {
 		v.commands(path, s)
 	}

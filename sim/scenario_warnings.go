@@ -18,6 +18,7 @@ func (s Scenario) Warnings() []string {
 	var v validator
 	v.idleSettings(s)
 	v.matrixWarnings(s.Network.Latency)
+	v.padding(s)
 	for i, c := range s.Churn {
 		v.churnWarnings(fmt.Sprintf("churn[%d]", i), c, s)
 	}
@@ -116,6 +117,17 @@ func (v *validator) matrixWarnings(l LatencySpec) {
 	}
 }
 
+// padding reports initial servers that the traces omit, unless the scenario has clearly asked for them.
+func (v *validator) padding(s Scenario) {
+	if !s.followsTraces() {
+		return
+	}
+	p, problems := s.planTraces()
+	if others := s.Nodes - len(p.names); len(problems) == 0 && others > 0 && (p.numbered == 0 || s.Nodes == s.defaultNodes) {
+		v.bad("nodes", "the ring has %d initial servers besides those of the trace, which never stops them", others)
+	}
+}
+
 // similarNames reports the first two names in a trace that probably mean one server. It is not an error, because names
 // such as Base64 identifiers can differ only in case.
 func (v *validator) similarNames(path, file string) {
@@ -153,8 +165,8 @@ func (v *validator) churnWarnings(path string, c Churn, s Scenario) {
 	if c.Kind != ChurnSessions {
 		return
 	}
-	if c.core(s.Nodes) == s.Nodes {
-		v.bad(path, "no effect, because stable spares all %d servers", s.Nodes)
+	if s.withSessions(c).len() == 0 {
+		v.bad(path, "no effect, because stable spares all %d servers", s.servers(c.Class).len())
 		return
 	}
 	if off == nil && c.Return != ReturnNew {
@@ -165,9 +177,16 @@ func (v *validator) churnWarnings(path string, c Churn, s Scenario) {
 		v.bad(path, "a distribution without a finite mean has no steady state, so the churn rate depends on warmup and duration")
 		return
 	}
-	// With exponential sessions, the share of servers that are down approaches its mean with this time constant.
-	steady, relaxation := off.mean()/cycle, on.mean()*off.mean()/cycle
-	if off != nil && math.Abs(c.Absent-steady)*math.Exp(-float64(max(0, s.Warmup-c.From))/relaxation) > 0.05 {
-		v.bad(path+".absent", "the measurement starts outside the steady state; set this field to %.2f, or use a longer warmup", steady)
+	if off == nil || c.Absent == AbsentSteady {
+		return
+	}
+	// With exponential sessions, the share of servers that are down approaches its mean exponentially. With others, it
+	// can take many times the mean session, or oscillate, so a warm-up does not count.
+	deviation := math.Abs(c.Absent - c.steadyAbsent())
+	if on.kind == DistExponential && off.kind == DistExponential {
+		deviation *= math.Exp(-float64(max(0, s.Warmup-c.From)) * cycle / (on.mean() * off.mean()))
+	}
+	if deviation > 0.05 {
+		v.bad(path+".absent", `the measurement starts outside the steady state; set this field to "steady", which is %.2f here`, c.steadyAbsent())
 	}
 }

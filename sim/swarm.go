@@ -28,6 +28,9 @@ import (
 func Swarm(s Scenario, seed uint64) Scenario {
 	r := NewRand(seed, "swarm", 0)
 	s.Seed = seed
+	if s.IDs == IDsChosen { // random IDs are more varied, and take no time to choose
+		s.IDs = IDsRandom
+	}
 	s.Churn, s.Faults, s.Workload = slices.Clone(s.Churn), slices.Clone(s.Faults), slices.Clone(s.Workload)
 	if slices.ContainsFunc(s.Churn, func(c Churn) bool { return c.Kind == churnNights }) {
 		s.drawPeers(r)
@@ -116,7 +119,8 @@ func (s *Scenario) drawRing(r *Rand) {
 	const fewest = 3
 	vnodes := []int{1, 2, 8}[r.IntN(3)]
 	most := max(2*fewest, min(2*s.Nodes, 2*s.Nodes*s.VNodes/vnodes))
-	s.Nodes, s.VNodes = int(fewest*portable.Pow(float64(most+1)/fewest, r.Float64())), vnodes
+	s.resize(int(fewest * portable.Pow(float64(most+1)/fewest, r.Float64())))
+	s.VNodes = vnodes
 	// A shorter list may name too few servers for a full replica set.
 	s.Node.Successors = max(s.Node.Successors, (s.Node.Replicas-1)*vnodes)
 	if s.Preset == PresetPaper {
@@ -127,6 +131,13 @@ func (s *Scenario) drawRing(r *Rand) {
 		s.Node.Successors, s.Node.RoutingPeers, s.Gossip.On = max(defaults.Successors, s.Node.Successors), defaults.RoutingPeers, true
 	case 1:
 		s.Gossip.On = false
+	}
+}
+
+// resize sets the number of servers, unless classes depend on it.
+func (s *Scenario) resize(nodes int) {
+	if len(s.Classes) == 0 {
+		s.Nodes = nodes
 	}
 }
 

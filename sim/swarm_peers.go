@@ -9,8 +9,8 @@ import (
 // run depends, stays within 24.
 func (s *Scenario) drawPeers(r *Rand) {
 	const fewest, most, missing = 2, 12, 0.25
-	s.Nodes = fewest + r.IntN(most-fewest+1)
-	s.VNodes = min([]int{1, 2, 8}[r.IntN(3)], 2*most/s.Nodes)
+	s.resize(fewest + r.IntN(most-fewest+1))
+	s.VNodes = min([]int{1, 2, 8}[r.IntN(3)], max(1, 2*most/s.Nodes))
 	s.Crash = []string{CrashMachine, CrashProcess}[r.IntN(2)]
 	s.Start = []string{StartIdeal, StartJoin}[r.IntN(2)]
 	if r.chance(missing / 2) {

@@ -155,16 +155,17 @@ func (t *table) dropMargins() {
 	}
 }
 
-// pick leaves just these columns in this order if the first row has their names, and drops that row.
-func (t *table) pick(names ...string) {
+// pick leaves just these columns in this order if the first row has their names, and drops that row. It reports whether
+// it has done so.
+func (t *table) pick(names ...string) bool {
 	if len(t.rows) == 0 {
-		return
+		return false
 	}
 	columns := make([]int, len(names))
 	for i, name := range names {
 		columns[i] = slices.IndexFunc(t.rows[0].cells, func(c string) bool { return strings.EqualFold(c, name) })
 		if columns[i] < 0 {
-			return
+			return false
 		}
 	}
 	width := len(t.rows[0].cells)
@@ -181,6 +182,7 @@ func (t *table) pick(names ...string) {
 		}
 		t.rows[i].cells = cells
 	}
+	return true
 }
 
 // errorf is an error about a line.

@@ -18,6 +18,10 @@ type TraceEvent struct {
 	Kind string // join, leave or crash; as the first event of a server that starts down, also absent
 	Line int    // line number in the file
 	Name string // only for Observer.Member: what the scenario's trace calls the server; empty if no trace names it
+
+	Replaces string // for the join of a new server: an earlier Node whose class, group and site it inherits; may be empty
+	Class    string // only for Observer.Member
+	Group    int    // only for Observer.Member
 }
 
 // The kinds of TraceEvent. A server that rejoins keeps its identity and disk.
@@ -38,17 +42,22 @@ type Trace struct {
 // ReadTrace reads a file of "time,node,event" rows. A time is either a number of seconds since the start or a duration
 // such as 1m30s. Rows are sorted by time, and those with equal times keep their order. Cells are separated by commas,
 // semicolons, tabs or white space. Blank lines and lines that start with # are skipped. The file may have additional
-// columns if a header row names the time, node and event columns. Errors include the file name and line.
+// columns if a header row names the time, node and event columns. Of those, only "replaces" is read. Errors include the file name and line.
 func ReadTrace(name string) (*Trace, error) {
 	table, err := readTable(name)
 	if err != nil {
 		return nil, fmt.Errorf("trace: %w", err)
 	}
-	table.pick("time", "node", "event")
+	width := 3
+	if table.pick("time", "node", "event", "replaces") {
+		width++
+	} else {
+		table.pick("time", "node", "event")
+	}
 	t := &Trace{File: name}
 	times := table.numbersOf(0, 1)
 	for _, row := range table.rows {
-		e, err := table.event(row, times)
+		e, err := table.event(row, width, times)
 		if err != nil {
 			return nil, fmt.Errorf("trace: %w", table.errorf(row, "%w", err))
 		}
@@ -63,17 +72,23 @@ func ReadTrace(name string) (*Trace, error) {
 		if e.Kind == traceAbsent && seen[e.Node] {
 			return nil, fmt.Errorf("trace: %s:%d: only the first event of node %s can be %s", name, e.Line, e.Node, traceAbsent)
 		}
+		if e.Replaces != "" && !seen[e.Replaces] {
+			return nil, fmt.Errorf("trace: %s:%d: node %s replaces %s, which no earlier event names", name, e.Line, e.Node, e.Replaces)
+		}
 		seen[e.Node] = true
 	}
 	return t, nil
 }
 
-func (t *table) event(row tableRow, times numbers) (TraceEvent, error) {
-	if len(row.cells) != 3 {
+func (t *table) event(row tableRow, width int, times numbers) (TraceEvent, error) {
+	if len(row.cells) != width {
 		return TraceEvent{}, fmt.Errorf("the row has %d fields, but must have 3 (time, node and event), separated by %s", len(row.cells), t.separatedBy())
 	}
 	at, node := row.cells[0], row.cells[1]
 	e := TraceEvent{Node: node, Kind: strings.ToLower(row.cells[2]), Line: row.line}
+	if width > 3 {
+		e.Replaces = row.cells[3]
+	}
 	var err error
 	if e.At, err = times.time(at); err != nil {
 		return TraceEvent{}, fmt.Errorf("invalid time: %w", err)

@@ -99,6 +99,7 @@ func TestTraceIsSortedStably(t *testing.T) {
 func TestTraceWarnsOfSimilarNames(t *testing.T) {
 	for names, want := range map[[2]string]int{{"Alpha", "alpha"}: 1, {"011", "11"}: 1, {"n01", "n1"}: 1, {"101", "11"}: 0, {"10", "1"}: 0} {
 		s := sim.DefaultScenario()
+		s.Nodes = 1
 		s.Churn = []sim.Churn{{Kind: sim.ChurnTrace, File: writeFile(t, "1,"+names[0]+",crash\n2,"+names[1]+",join\n")}}
 		if got := s.Warnings(); len(got) != want {
 			t.Errorf("%q: got the warnings %q, want %d", names, got, want)

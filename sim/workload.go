@@ -72,8 +72,9 @@ func (r *runner) startWorkload() {
 		r.clients = append(r.clients, c)
 		c.effect = r.newEffect("workload", i, w.Op, "the client had no server in the ring")
 		c.preload()
+		servers := r.s.servers(w.Class)
 		for i := range w.Clients {
-			r.w.At(w.From+w.Preload, func() { c.loop(i % r.s.Nodes) })
+			r.w.At(w.From+w.Preload, func() { c.loop(servers.first + i%servers.len()) })
 		}
 		if w.Clients == 0 {
 			c.setRate(w.From+w.Preload, c.currentRate())
@@ -120,8 +121,8 @@ func (c *client) preload() {
 			return
 		}
 		c.r.w.At(c.w.From+time.Duration(float64(c.w.Preload)*float64(i)/float64(c.w.Keys)), func() {
-			if n := len(c.r.members); n > 0 && !c.r.calm {
-				c.issue(c.r.members[c.when.IntN(n)], i, true, nil)
+			if hosts := c.r.ofClass(c.w.Class, c.r.members); len(hosts) > 0 && !c.r.calm {
+				c.issue(hosts[c.when.IntN(len(hosts))], i, true, nil)
 				effect.realize()
 			} else if !c.r.calm {
 				c.unserved(true)

@@ -52,19 +52,27 @@ func (r *runner) countOverdue() {
 	}
 }
 
-// unserved counts an operation as failed because the ring has no member. The checks do not see it.
+// unserved counts an operation as failed because the ring has no member that could issue it. The checks do not see it.
 func (c *client) unserved(preload bool) {
 	now := c.r.w.Now()
 	c.r.report(&Operation{Number: -1, From: -1, Workload: c.number, Kind: c.w.Op, Preload: preload, Begin: now, End: now, Attempts: 1, Outcome: Failed})
 }
 
 func (r *runner) report(op *Operation) {
+	class := int32(r.s.classIndex(r.s.Workload[op.Workload].Class))
+	if op.From >= 0 {
+		class = r.w.hosts[op.From].seat.class
+	}
 	r.meter.row.count(op)
 	if r.meter.covers(op) {
-		r.meter.totals.count(op)
+		r.meter.total(class, func(t *Totals) { t.count(op) })
 		r.peers.count(op)
 	}
 	if r.observer.Counted != nil {
+		op.Class = r.s.classes()[class].Name
+		if owner, ok := numberOf(op.Owner.Addr); ok && int(owner) != op.From {
+			op.Direct = meanRoundTrip(r.w.net.latency, op.From, int(owner))
+		}
 		r.observer.Counted(op)
 	}
 }

@@ -12,7 +12,7 @@ type arrivals struct {
 // currentRate returns the operations per second for the present members.
 func (c *client) currentRate() float64 {
 	if c.w.Per == PerNode {
-		return c.w.Rate * float64(max(1, len(c.r.members)))
+		return c.w.Rate * float64(max(1, len(c.r.ofClass(c.w.Class, c.r.members))))
 	}
 	return c.w.Rate
 }
@@ -43,7 +43,7 @@ func (c *client) arrive() {
 	who := c.when.Float64() // drawn in any case, so that the next draw does not depend on how many there are
 	for range max(1, c.w.Batch) {
 		c.effect.due(1)
-		if hosts := c.r.serving(); len(hosts) > 0 {
+		if hosts := c.r.ofClass(c.w.Class, c.r.serving()); len(hosts) > 0 {
 			c.effect.realize()
 			c.issue(hosts[int(who*float64(len(hosts)))], c.drawKey(), false, nil)
 		} else {

@@ -19,7 +19,7 @@ var passiveFields = strings.Fields("name description series checks memory node.m
 
 // otherWords has the alternatives for the fields that are words or lists.
 var otherWords = map[string]string{
-	"start": "join", "crash": "process", "placement": "slot sha256", "preset": "paper", "model": "space constant", "unit": "us", "file": "missing.csv",
+	"start": "join", "ids": "chosen random", "class": "unknown", "crash": "process", "placement": "slot sha256", "preset": "paper", "model": "space constant", "unit": "us", "file": "missing.csv",
 	"kind": "constant exponential weibull lognormal deaf pause loss duplicate", "return": "new empty", "op": "get put hash", "style": "recursive", "per": "node",
 	"distribution": "zipf uniform", "level": "all one", "shape": "dead loop", "nodes": "[2] [1,2]", "shares": "[0.3,0.3,0.4]",
 }

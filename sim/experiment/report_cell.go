@@ -63,6 +63,7 @@ func (t *Table) Text(row, column int) string {
 
 // isShare reports whether the metric with this name is a fraction from 0 to 1.
 func isShare(metric string) bool {
+	metric, _, _ = strings.Cut(metric, ofClass)
 	_, suffix, _ := strings.Cut(metric, "_")
 	return slices.Contains([]string{"right", "wrong", "done", "failed", "unknown", "stale", "checked", "failures", "rerouted", "succeeded", "unavailable", "lost", "strict", "conflicted"}, suffix)
 }

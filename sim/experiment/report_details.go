@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/chordkv/chord/sim"
 )
@@ -29,6 +30,26 @@ func detailMetrics(res *sim.Result) []Metric {
 	},
 		trafficMetrics("sent", res.Traffic, func(t sim.Traffic) uint64 { return t.Sent }),
 		trafficMetrics("received", res.Traffic, func(t sim.Traffic) uint64 { return t.Received }))
+}
+
+// ofClass joins the name of a metric to that of a class, as in lookup_p50_of_home.
+const ofClass = "_of_"
+
+// byClass are the metrics that are also given for each class.
+var byClass = strings.Fields(`lookups lookup_failures hops lookup_p50 lookup_p99 puts put_p50 put_p99 gets get_p50 get_p99
+	command_p50 command_p99 ops_succeeded live crashes bytes received_p50`)
+
+func classMetrics(res *sim.Result) (metrics []Metric) {
+	for _, c := range res.Classes {
+		traffic := slices.DeleteFunc(slices.Clone(res.Traffic), func(t sim.Traffic) bool { return t.Class != c.Name })
+		for _, m := range MetricsOf(&sim.Result{Totals: c.Totals, Traffic: traffic}) {
+			if slices.Contains(byClass, m.Name) {
+				m.Name, m.Doc = m.Name+ofClass+columnName(c.Name), m.Doc+"; class "+c.Name
+				metrics = append(metrics, m)
+			}
+		}
+	}
+	return metrics
 }
 
 func strictShare(t *sim.LookupTotals) float64 { return float64(t.Right-t.Skipped) / float64(t.Done()) }

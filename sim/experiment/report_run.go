@@ -57,8 +57,8 @@ var plotted = []string{
 // failures are the metrics of what went wrong, which a sweep lists even if they are 0.
 var failures = []string{"lookup_failures", "lookups_rerouted", "lookups_wrong", "lookups_failed", "puts_failed", "puts_unknown", "gets_failed", "gets_stale", "keys_unavailable", "keys_lost"}
 
-// MetricsOf returns the metrics of a run. Every run has the same metrics in the same order. A metric excludes the run's
-// warm-up and final recovery period, unless the metric's Doc field says otherwise. Metrics of operations also exclude
+// MetricsOf returns the metrics of a run. Runs with the same classes have the same metrics in the same order. A metric
+// excludes the run's warm-up and final recovery period, unless the metric's Doc field says otherwise. Metrics of operations also exclude
 // preloads and aborted operations. Proportions are given as fractions from 0 to 1.
 func MetricsOf(res *sim.Result) []Metric {
 	t := &res.Totals
@@ -103,7 +103,7 @@ func MetricsOf(res *sim.Result) []Metric {
 		Metric{"lookups_rerouted", "", "share of answered lookups with at least one unanswered RPC", 5, rerouted(t.Lookups.Timeouts)},
 		Metric{"maintenance", "1/s", "messages sent per live server, excluding gossip and the workload's lookups", 3, maintenance(res)},
 	)
-	return slices.Concat(m, keyMetrics(res), detailMetrics(res))
+	return slices.Concat(m, keyMetrics(res), detailMetrics(res), classMetrics(res))
 }
 
 // meanOf returns NaN for an empty tally.

@@ -187,7 +187,8 @@ func (s Sweep) readRuns(path string) ([]*Outcome, error) {
 			if slices.ContainsFunc(outcomeColumns, func(other Column) bool { return other.Name == c.Name }) {
 				continue
 			}
-			v := Value{Name: c.Name, Unit: c.Unit, Doc: c.Doc, Digits: digits[c.Name]}
+			metric, _, _ := strings.Cut(c.Name, ofClass)
+			v := Value{Name: c.Name, Unit: c.Unit, Doc: c.Doc, Digits: digits[metric]}
 			if x, ok := cells[c.Name].(float64); ok {
 				v.Value = &x
 			}

@@ -17,7 +17,7 @@ func (s Sweep) report(results []*Outcome, base []byte) (*Report, error) {
 	shape := results[first].Metrics
 	for i, o := range results {
 		if o != nil && !slices.EqualFunc(o.Metrics, shape, func(a, b Value) bool { return a.Name == b.Name }) {
-			return nil, fmt.Errorf("runs %d and %d of the sweep have different metrics, so they were produced by different builds", first, i)
+			return nil, fmt.Errorf("runs %d and %d of the sweep have different metrics, so they have different classes or come from different builds", first, i)
 		}
 	}
 	r := &Report{}

@@ -7,6 +7,7 @@ description: Peers stop, sleep and turn off for the night, and all return with t
 preset: chordd
 nodes: 6
 vnodes: 2
+ids: random # more varied, and quicker in a search over many seeds
 duration: 6m
 heal: 3m
 node: {peer-to-peer: true}

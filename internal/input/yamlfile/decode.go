@@ -22,6 +22,7 @@ type Format struct {
 	Empty      string                  // the message for a file without fields
 	Unlisted   []string                // names of fields that are accepted, but that errors do not suggest
 	Prose      []string                // names of fields whose text may look like a placeholder
+	Words      map[string]float64      // words that stand for numbers, in the form "field: word"
 	Examples   map[reflect.Type]string // a field of a struct, for errors; defaults to the first field
 	EmptyLists bool                    // a list may be left without a value
 }
@@ -173,6 +174,8 @@ func (d *decoder) decodeScalar(n ast.Node, v reflect.Value, path, name string) {
 	text, ok := scalarText(n)
 	if !ok {
 		d.problem(path, n.GetToken(), "the value must be %s", wanted(v.Type(), name))
+	} else if number, ok := d.Words[name+": "+text]; ok {
+		v.SetFloat(number)
 	} else if err := typed.Given(text); err != nil && text != "" && !slices.Contains(d.Prose, name) {
 		d.problem(path, n.GetToken(), "%q: %v", text, err)
 	} else if err := SetScalar(v, text, name); err != nil {

@@ -48,6 +48,7 @@ func Unplayable(s sim.Scenario) (reasons []string) {
 	mayCrash := len(s.Churn) > 0 || slices.ContainsFunc(s.Faults, func(f sim.Fault) bool { return f.Kind == sim.FaultCrash })
 	refuse(mayCrash && s.Crash != sim.CrashProcess, `crash: the value must be "process", because the machine stays up`)
 	refuse(s.Network != sim.Network{Latency: s.Network.Latency}, "network: loss, duplicate and bandwidth must be 0")
+	refuse(slices.ContainsFunc(s.Classes, func(c sim.Class) bool { return c.Bandwidth != 0 }), "classes: bandwidth must be 0")
 	refuse(s.Disk.SyncInterval != 0, "disk.sync-interval: the value must be 0")
 	paced := sim.PacedGossip(s.Gossip.Probe)
 	paced.On = true
