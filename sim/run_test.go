@@ -44,8 +44,9 @@ var shortForms = map[string]func(s *sim.Scenario){
 	"flash-crowd": func(s *sim.Scenario) {
 		s.Nodes, s.Churn[0].Count, s.Churn[0].From, s.Duration = 30, 60, 40*time.Second, 2*time.Minute
 	},
-	"stable-core": func(s *sim.Scenario) { s.Warmup, s.Duration = 0, time.Minute },
-	"classroom":   func(*sim.Scenario) {},
+	"stable-core":  func(s *sim.Scenario) { s.Warmup, s.Duration = 0, time.Minute },
+	"repair-delay": func(s *sim.Scenario) { s.Duration = 8 * time.Minute },
+	"classroom":    func(*sim.Scenario) {},
 	"churn-storm": func(s *sim.Scenario) {
 		s.Nodes, s.Churn[0].Joins, s.Churn[0].Crashes, s.Workload[0].Rate = 100, 0.6, 0.6, 10
 	},

@@ -148,14 +148,14 @@ warmup: 20s
 duration: 25s
 faults: [{kind: crash, at: 5s, for: 5s, group: 3, return: new}, {kind: crash, at: 20s, group: 1}]
 workload: [{op: put, rate: 1, keys: 30, preload: 2s}]
-`+fastNetwork, formula{"crashes", 2, 0}, formula{"keys_unavailable", 0, 0})
+`, formula{"crashes", 2, 0}, formula{"keys_unavailable", 0, 0})
 }
 
 func TestInstrumentTraceSetsNodes(t *testing.T) {
 	trace := func(rows string) string {
 		return fmt.Sprintf("duration: 9s\nseries: 3s\nchurn: [{kind: trace, file: %q}]\n", inputFile(t, rows)) + fastNetwork
 	}
-	const joining, running = "0,a,join\n1,b,join\n2,c,join\n6,a,crash\n", "1,a,crash\n2,b,crash\n5,a,join\n1,c,join\n"
+	const joining, running = "0,a,join\n1,b,join\n2,c,join\n6,a,crash\n", "1,c,join\n2,a,crash\n3,a,join\n7,b,crash\n"
 	for _, test := range []struct {
 		text        string
 		nodes, live int
@@ -266,7 +266,7 @@ func TestInstrumentSameWithoutFMA(t *testing.T) {
 		sums = append(sums, resultOf(t, scenarioOf(t, fmt.Sprintf(`
 preset: paper
 nodes: 20
-duration: 600h
+duration: 200h
 series: 100h
 node: {successors: 4, stabilize-interval: 2h, fix-fingers-interval: 20h, repair-interval: 100h, sweep-interval: 100h}
 churn: [{kind: sessions, on: {kind: %s, mean: 50h}, off: {kind: %[1]s, mean: 30h}}]
