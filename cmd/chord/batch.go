@@ -64,7 +64,7 @@ func newMDel(a *app) *cobra.Command {
 and each line is taken literally. To read the keys from the output of "chord export" instead, add
 --format json or --format tsv.
 ` + batchLong + `
-If a key did not exist, the exit code is 3 unless another error occurred.
+If a key did not exist, the exit code is 3, unless you give --missing-ok or another error occurred.
 
 With -o json, the output has one JSON object per key, with the fields "key", "version", "acks" (the
 number of replicas that acknowledged the delete) and "existed" (whether the key had a value before).
@@ -77,6 +77,7 @@ If the delete failed, the fields are "key" and "error".`,
 		},
 	}
 	in.addKeyFlags(cmd)
+	addMissingOKFlag(cmd, &in.missingOK)
 	return cmd
 }
 
@@ -122,6 +123,8 @@ func isKeys(formatName string) bool { return formatName == string(format.Keys) }
 type batchInput struct {
 	format string
 	null   bool // keys end with a NUL instead of a newline
+
+	missingOK bool // a delete succeeds for a key that does not exist
 }
 
 func (in *batchInput) addKeyFlags(cmd *cobra.Command) {
@@ -180,7 +183,7 @@ func (a *app) runBatch(ctx context.Context, op node.Op, args []string, in batchI
 	}
 	defer c.Close()
 	op.Level = a.globals.level
-	m := &batch{a: a, c: c, op: op, name: a.command, mayBeEscaped: !in.null && isKeys(in.format), leftOut: make(map[string]int64)}
+	m := &batch{a: a, c: c, op: op, name: a.command, missingOK: in.missingOK, mayBeEscaped: !in.null && isKeys(in.format), leftOut: make(map[string]int64)}
 	if in.null {
 		err = m.addNullKeys(ctx, limitsOf(hello))
 	} else if fromStdin {
@@ -228,6 +231,7 @@ type batch struct {
 	name         string // of the command
 	mayBeEscaped bool   // the keys may be lines of "chord keys"
 	absentHint   string
+	missingOK    bool
 
 	ops      []node.Op // of the page
 	bytes    int       // that it has
@@ -351,7 +355,7 @@ func (m *batch) show(key []byte, r node.Result, err error) error {
 		failure = explain(err)
 		m.a.advisePeers(failure)
 		m.fail(failure)
-	} else if !r.Found && m.op.Kind != node.OpPut {
+	} else if !r.Found && m.op.Kind != node.OpPut && !m.missingOK {
 		m.absent++
 	}
 	if m.mayBeEscaped && m.absentHint == "" && !r.Found && (err == nil || bytes.HasSuffix(key, []byte{0})) {

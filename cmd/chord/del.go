@@ -12,8 +12,9 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-const delLong = `Delete one or more keys. If a key does not exist, the exit code is 3. Several keys are deleted as by
-"chord mdel": each succeeds or fails on its own. The argument "-" means standard input only with -0.
+const delLong = `Delete one or more keys. If a key does not exist, the exit code is 3, unless you give --missing-ok.
+Several keys are deleted as by "chord mdel": each succeeds or fails on its own. The argument "-" means
+standard input only with -0.
 
 With --if-version, the key is deleted only if it has that version. If the version differs, the exit
 code is 4, and the error shows the current version.
@@ -27,6 +28,7 @@ type delFlags struct {
 	key                  keyFlags
 	condition            conditionFlags
 	prefix, dryRun, null bool
+	missingOK            bool
 }
 
 func newDel(a *app) *cobra.Command {
@@ -56,8 +58,13 @@ func newDel(a *app) *cobra.Command {
 	f.condition.add(cmd, false)
 	addPrefixFlag(cmd, &f.prefix, "delete")
 	addNullFlag(cmd, &f.null)
+	addMissingOKFlag(cmd, &f.missingOK)
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "with --prefix, list the keys and delete nothing")
 	return cmd
+}
+
+func addMissingOKFlag(cmd *cobra.Command, to *bool) {
+	cmd.Flags().BoolVar(to, "missing-ok", false, "succeed even if a key does not exist")
 }
 
 func (a *app) runDel(ctx context.Context, f delFlags, args []string) error {
@@ -70,7 +77,7 @@ func (a *app) runDel(ctx context.Context, f delFlags, args []string) error {
 	case several && slices.Contains(args, ""):
 		return cli.Usagef("del: one of the keys is empty")
 	case several:
-		return a.runBatch(ctx, op, args, batchInput{format: string(format.Keys), null: f.null})
+		return a.runBatch(ctx, op, args, batchInput{format: string(format.Keys), null: f.null, missingOK: f.missingOK})
 	}
 	key, _, err := a.takeKey(&f.key, args)
 	if err != nil {
@@ -83,10 +90,10 @@ func (a *app) runDel(ctx context.Context, f delFlags, args []string) error {
 	if err := f.condition.apply(&op); err != nil {
 		return err
 	}
-	return a.del(ctx, op)
+	return a.del(ctx, op, f.missingOK)
 }
 
-func (a *app) del(ctx context.Context, op node.Op) error {
+func (a *app) del(ctx context.Context, op node.Op, missingOK bool) error {
 	key := op.Key
 	return a.withClient(ctx, func(ctx context.Context, c client) error {
 		if err := checkPair(ctx, c, format.Pair{Key: key}); err != nil {
@@ -100,14 +107,16 @@ func (a *app) del(ctx context.Context, op node.Op) error {
 		if !r.Found && string(a.shownKey(key)) == "-" {
 			return notFound("delete", key).WithHint(`The argument "-" means standard input only with -0: chord keys -0 PREFIX | chord del -0 -`)
 		}
-		if !r.Found {
+		if !r.Found && !missingOK {
 			return notFound("delete", key)
 		}
 		a.noteReplaced(r)
 		if a.JSON() {
 			return a.PrintJSON(a.opResult(key, r))
 		}
-		a.showWritten(r)
+		if r.Found {
+			a.showWritten(r)
+		}
 		return nil
 	})
 }

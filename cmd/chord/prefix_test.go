@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -83,6 +84,20 @@ func TestDeletePrefixAfterFailure(t *testing.T) {
 	wantContains(t, w.exits(t, cli.ExitOther, "", "del", "--prefix", "k"), fmt.Sprint(deletePage-1, " keys deleted"), "not atomic")
 	w.ring.fail = nil
 	wantContains(t, w.must(t, "del", "--prefix", "k"), fmt.Sprint(deletePage+1, " keys deleted"))
+}
+
+func TestDeleteAcceptsMissingKeys(t *testing.T) {
+	w := newWorld()
+	for _, args := range [][]string{{"del", "a"}, {"del", "a", "k"}, {"mdel", "a", "k"}, {"del", "a", "-ojson"}, {"mdel", "a", "-ojson"}} {
+		w.exits(t, cli.ExitNotFound, "", args...)
+		w.must(t, "put", "k", "v")
+		w.must(t, append(args, "--missing-ok")...)
+		if _, remains := w.ring.records["k"]; remains == slices.Contains(args, "k") {
+			t.Errorf("%v: k remains: %t", args, remains)
+		}
+	}
+	w.ring.fail = func(node.Op, int) error { return node.ErrNotReady }
+	w.exits(t, cli.ExitUnavailable, "", "del", "a", "--missing-ok")
 }
 
 func TestDeniedScanAdvisesNoRetry(t *testing.T) {
