@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/datadriven"
+	"github.com/spf13/pflag"
 
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/host"
@@ -296,4 +297,24 @@ func TestExplicitLeaveOnStop(t *testing.T) {
 			t.Errorf("%q: StayOnStop is %v, and %v from the printed file; want %v", value, s.cfg.StayOnStop, again.cfg.StayOnStop, want)
 		}
 	}
+}
+
+// --help fits on two screens and shows how to start a peer. --help-all has the rest.
+func TestHelpIsShort(t *testing.T) {
+	help := func(flag string) string {
+		var out strings.Builder
+		if code := run(t.Context(), environment{args: []string{flag}, stdout: &out, stderr: &out}); code != cli.ExitOK {
+			t.Fatalf("exit code %d: %s", code, &out)
+		}
+		return out.String()
+	}
+	short, all := help("--help"), help("--help-all")
+	if lines := strings.Count(short, "\n"); lines > 100 || !strings.Contains(short, "  chordd --peer-to-peer") {
+		t.Errorf("got %d lines, want at most 100 with an example for peers:\n%s", lines, short)
+	}
+	newFlags(new(Config), new(string)).VisitAll(func(f *pflag.Flag) {
+		if !f.Hidden && !strings.Contains(all, "\n  --"+f.Name) {
+			t.Errorf("--help-all lacks --%s", f.Name)
+		}
+	})
 }

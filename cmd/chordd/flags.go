@@ -151,6 +151,10 @@ func newFlags(cfg *Config, file *string) *pflag.FlagSet {
 // groupFlags sorts the flags for --help, by what one wants to set.
 func groupFlags(f *pflag.FlagSet) {
 	group := func(title, names string) { cli.GroupFlags(f, title, strings.Fields(names)...) }
+	// --help has what the first server or peer needs, and fits on two screens.
+	cli.Rare(f, strings.Fields("dev-servers bootstrap-expect replicas zone grace forget-dead gossip store sync cache-bytes max-memory "+
+		"evict max-value-bytes secret-file tls-names insecure resp-single resp-sentinel resp-cluster resp-advertise resp-password-file "+
+		"resp-timeout memcached-db memcached-timeout allow-flush admin-names leave-on-stop stop-timeout log-level log-format")...)
 	group("Startup:", "dev dev-servers data join bootstrap-expect listen advertise config")
 	group("Ring:", "peer-to-peer work-offline replicas zone grace forget-dead gossip")
 	group("Storage:", "store sync cache-bytes max-memory evict max-value-bytes")

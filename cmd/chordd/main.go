@@ -118,7 +118,10 @@ the YAML file given by --config. Flags override the environment, which overrides
 
   # add a second server on the same machine
   chordd --listen 127.0.0.1:7410 --admin 127.0.0.1:7412 \
-         --data ./data2 --join 127.0.0.1:7400`,
+         --data ./data2 --join 127.0.0.1:7400
+
+  # the first of several peers; it prints the command for the others
+  chordd --peer-to-peer --work-offline --listen :7400`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 && args[0] == classroomName && s.cfg.Dev.on() {
 				return cli.Usagef("the value of --dev needs an equals sign").WithHint("Did you mean %q?", "chordd --dev="+classroomName)
@@ -142,7 +145,9 @@ the YAML file given by --config. Flags override the environment, which overrides
 	root.Flags().SortFlags = false
 	root.Flags().AddFlagSet(s.flags)
 	env.registerCompletions(root, s.flags)
-	root.AddCommand(newConfigCommand(s, env), newInspectCommand(env), newRestoreCommand(env), newSalvageCommand(env), newDowngradeCommand(env), newTokenCommand(env), newSecretCommand(env), newAuthorityCommand(env), newVersionCommand(env))
-	root.AddCommand(newPreStopCommand(env), newCreateSecretCommand(env))
+	root.AddCommand(newConfigCommand(s, env), newInspectCommand(env), newRestoreCommand(env), newTokenCommand(env), newAuthorityCommand(env), newVersionCommand(env))
+	rare := []*cobra.Command{newSalvageCommand(env), newDowngradeCommand(env), newSecretCommand(env), newPreStopCommand(env), newCreateSecretCommand(env)}
+	cli.RareCommands(rare...)
+	root.AddCommand(rare...)
 	return root
 }

@@ -23,8 +23,10 @@ const (
 // flagGroup annotates flags with the title of the group that help shows them in, in the order of the titles.
 const flagGroup = "group"
 
-// GroupFlags puts flags under a title in the help, in this order. Those of the group "" are only in the help that shows
-// all.
+// flagRare annotates the flags that only --help-all shows.
+const flagRare = "rare"
+
+// GroupFlags puts flags under a title in the help, in this order.
 func GroupFlags(flags *pflag.FlagSet, title string, names ...string) {
 	for i, name := range names {
 		if err := flags.SetAnnotation(name, flagGroup, []string{title, fmt.Sprintf("%03d", i)}); err != nil {
@@ -33,8 +35,14 @@ func GroupFlags(flags *pflag.FlagSet, title string, names ...string) {
 	}
 }
 
-// Rare leaves flags out of the help, but for that which --help-all shows.
-func Rare(flags *pflag.FlagSet, names ...string) { GroupFlags(flags, "", names...) }
+// Rare leaves flags out of the help, except that of --help-all. There, they are "Advanced flags", unless a later call of
+// GroupFlags gives them another title.
+func Rare(flags *pflag.FlagSet, names ...string) {
+	GroupFlags(flags, "Advanced flags:", names...)
+	for _, name := range names {
+		flags.Lookup(name).Annotations[flagRare] = nil
+	}
+}
 
 // RareCommands does the same with commands.
 func RareCommands(commands ...*cobra.Command) {
@@ -139,10 +147,10 @@ func writeFlags(b *strings.Builder, flags *pflag.FlagSet, all bool) {
 		if group, ok := f.Annotations[flagGroup]; ok {
 			title = group[0]
 		}
-		if f.Hidden || title == "" && !all {
+		if _, rare := f.Annotations[flagRare]; f.Hidden || rare && !all {
 			return
 		}
-		if title = cmp.Or(title, "Advanced flags:"); byTitle[title] == nil {
+		if byTitle[title] == nil {
 			titles = append(titles, title)
 		}
 		byTitle[title] = append(byTitle[title], f)
