@@ -110,6 +110,10 @@ func TestExamine(t *testing.T) {
 		{"closed by a disk that was lost", func(v *View) {
 			v.Processes[0].Closed = []Closed{{Share: 1, Keep: []string{"a"}, Missed: []string{"10.0.0.2:7400", "10.0.0.3:7400"}}}
 		}, "Quorum lost: all keys are unavailable.", "closed now : ; ; chord recover --server 10.0.0.1:7400", ""},
+		{"closed before all ranges have noticed", func(v *View) {
+			v.Processes = v.Processes[:1]
+			v.Processes[0].Closed = []Closed{{Share: 0.8, Keep: []string{"a", "b", "c"}, Missed: []string{"10.0.0.2:7400", "10.0.0.3:7400"}}}
+		}, "Quorum lost: at least 80.0% of keys are unavailable.", "closed now : ; ; ", ""},
 		{"closed by corruption", func(v *View) {
 			v.Processes[0].Closed = []Closed{{Share: 0.1, Keep: []string{"10.0.0.1:7400"}, Damaged: []string{"10.0.0.1:7400"}}}
 		}, "Quorum lost: 10.0% of keys are unavailable.", "closed now : chord recover --server 10.0.0.1:7400", "corrupt disk blocks on 10.0.0.1:7400"},

@@ -34,7 +34,7 @@ func closed(x *exam) []Finding {
 		return nil
 	}
 	missed := missedIn(ranges)
-	f := Finding{What: "quorum lost: " + part(coverage(ranges)) + " are unavailable", Why: "no responding server knows which servers hold their replicas"}
+	f := Finding{What: "quorum lost: " + x.partClosed(ranges) + " are unavailable", Why: "no responding server knows which servers hold their replicas"}
 	unreached = distinct(unreached)
 	emptied := slices.DeleteFunc(slices.Clone(missed), func(addr string) bool { return slices.Contains(unreached, addr) || !x.hasLostData(addr) })
 	if len(missed) > 0 {
@@ -96,6 +96,17 @@ func closed(x *exam) []Finding {
 		f.Do = []Step{{Text: "start every server that belonged to the ring, each with its data directory"}}
 	}
 	return []Finding{f}
+}
+
+// partClosed says how many keys lack a quorum. After a failure, the ranges report that one by one, as their elections
+// fail. If too few servers run to form any of their quorums, the other ranges are about to follow.
+func (x *exam) partClosed(ranges []Closed) string {
+	share := coverage(ranges)
+	possible := func(c Closed) bool { return len(c.Keep) == 0 || 2*len(x.net.running) > len(c.Keep) }
+	if slices.ContainsFunc(ranges, possible) || share < 0.001 || share > 0.999 { // part gives no figure for those
+		return part(share)
+	}
+	return "at least " + part(share)
 }
 
 // whyMissed says why each of the missed replicas does not count.
