@@ -23,14 +23,19 @@ type target struct {
 	drive  string   // makes this machine's absolute paths absolute for them
 }
 
-// targets begins a test of 64-bit Linux, 32-bit Linux and Windows.
+// targets begins a test of Linux on amd64, 386 and arm64, and of Windows.
 func targets(t *testing.T) []target {
 	t.Helper()
 	if *platformsDir == "" {
 		t.Skip("runs in scripts/platforms-test.sh")
 	}
 	quickTier(t)
-	all := []target{{name: "linux-amd64"}, {name: "linux-386"}, {name: "windows-amd64", suffix: ".exe", within: []string{"wine"}, drive: "Z:"}}
+	all := []target{
+		{name: "linux-amd64"},
+		{name: "linux-386"},
+		{name: "windows-amd64", suffix: ".exe", within: []string{"wine"}, drive: "Z:"},
+		{name: "linux-arm64", within: []string{"qemu-aarch64-static"}},
+	}
 	for i := range all {
 		all[i].dir = filepath.Join(*platformsDir, all[i].name)
 	}

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -18,10 +19,15 @@ func TestNativeRing(t *testing.T) {
 	checkSurvivesKills(t, startRedisRing(t, func(int, *chordd) {}))
 }
 
-// TestPlatformsFormOneRing runs one server of each platform.
+// TestPlatformsFormOneRing runs rings of different platforms.
 func TestPlatformsFormOneRing(t *testing.T) {
 	all := targets(t)
-	checkSurvivesKills(t, startRedisRing(t, func(i int, d *chordd) { all[i].assign(d) }))
+	amd64, small, windows, arm := all[0], all[1], all[2], all[3]
+	for _, ring := range [][3]target{{amd64, small, windows}, {amd64, arm, arm}} {
+		t.Run(ring[1].name+" and "+ring[2].name, func(t *testing.T) {
+			checkSurvivesKills(t, startRedisRing(t, func(i int, d *chordd) { ring[i].assign(d) }))
+		})
+	}
 }
 
 // checkSurvivesKills writes every type of value, and kills first each server in turn and then all at once. While one
@@ -121,23 +127,21 @@ func TestPlatformsExchangeData(t *testing.T) {
 
 // TestPlatformsSimulateAlike checks that a scenario has the same checksum on every platform.
 func TestPlatformsSimulateAlike(t *testing.T) {
-	all := targets(t)
-	for _, scenario := range [][]string{{"first", "--nodes", "30"}, {"commands"}} {
-		var want string
-		for i, p := range all {
-			out := p.must(t, "chordsim", append([]string{"run", "-o", "json"}, scenario...)...)
-			var got struct{ Checksum string }
-			if err := json.Unmarshal([]byte(out), &got); err != nil || got.Checksum == "" {
-				t.Fatalf("%s printed no checksum: %v\n%s", p.name, err, out)
+	want := make(map[string]string) // by scenario, from the first platform
+	for _, p := range targets(t) {
+		t.Run(p.name, func(t *testing.T) {
+			for _, scenario := range [][]string{{"first", "--nodes", "30"}, {"commands"}} {
+				out := p.must(t, "chordsim", append([]string{"run", "-o", "json"}, scenario...)...)
+				var got struct{ Checksum string }
+				if err := json.Unmarshal([]byte(out), &got); err != nil || got.Checksum == "" {
+					t.Fatalf("no checksum: %v\n%s", err, out)
+				}
+				name := scenario[0]
+				if want[name] = cmp.Or(want[name], got.Checksum); got.Checksum != want[name] {
+					t.Errorf("%v has the checksum %s, want %s", scenario, got.Checksum, want[name])
+				}
 			}
-			if i == 0 {
-				want = got.Checksum
-				t.Logf("%v has the checksum %s", scenario, want)
-			}
-			if got.Checksum != want {
-				t.Errorf("%s: %v has the checksum %s, want %s", p.name, scenario, got.Checksum, want)
-			}
-		}
+		})
 	}
 }
 
@@ -189,33 +193,36 @@ func TestPlatformsRefuseClearly(t *testing.T) {
 // TestPlatformsKeep64Bits checks replies whose numbers do not fit a 32-bit int.
 func TestPlatformsKeep64Bits(t *testing.T) {
 	for _, p := range targets(t) {
-		d := p.newServer(t)
-		d.start()
-		waitReady(t, d)
-		waitForSingleShard(t, []*chordd{d})
-		for _, c := range [][2]string{
-			{"INCRBY counter 5000000000", ":5000000000"},
-			{`EVAL "return 1700000000000" 0`, ":1700000000000"},
-			{`EVAL "return string.format('%d %x', 1700000000000, 2^40)" 0`, "1700000000000 10000000000"},
-			{`EVAL "return cmsgpack.unpack(cmsgpack.pack(2^40))" 0`, ":1099511627776"},
-			{`EVAL "return (struct.unpack('i8', struct.pack('i8', -2^40)))" 0`, ":-1099511627776"},
-			{`EVAL "return math.random(2^40, 2^40)" 0`, ":1099511627776"},
-			{`EVAL "return string.sub('abc', -2^32 + 2, 2^32 + 1)" 0`, "abc"},
-			{"XGROUP CREATE stream group 0 MKSTREAM", "+OK"},
-			{"XAUTOCLAIM stream group consumer 0 0 COUNT 5000000000", "*3"},
-		} {
-			if got, err := d.redis(c[0]); err != nil || got != c[1] {
-				t.Errorf("%s: %s = %q, %v; want %q", p.name, c[0], got, err, c[1])
-			}
-		}
-		conn, err := dialLines(d.memcached)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got, err := conn.ask("set key 0 0 2147483647"); err != nil || !strings.Contains(got, "too large") {
-			t.Errorf("%s: a memcached value of 2 GiB: %q, %v; want a refusal", p.name, got, err)
-		}
-		conn.Close()
-		d.kill()
+		t.Run(p.name, func(t *testing.T) { checkKeeps64Bits(t, p) })
 	}
+}
+
+func checkKeeps64Bits(t *testing.T, p target) {
+	d := p.newServer(t)
+	d.start()
+	waitReady(t, d)
+	waitForSingleShard(t, []*chordd{d})
+	for _, c := range [][2]string{
+		{"INCRBY counter 5000000000", ":5000000000"},
+		{`EVAL "return 1700000000000" 0`, ":1700000000000"},
+		{`EVAL "return string.format('%d %x', 1700000000000, 2^40)" 0`, "1700000000000 10000000000"},
+		{`EVAL "return cmsgpack.unpack(cmsgpack.pack(2^40))" 0`, ":1099511627776"},
+		{`EVAL "return (struct.unpack('i8', struct.pack('i8', -2^40)))" 0`, ":-1099511627776"},
+		{`EVAL "return math.random(2^40, 2^40)" 0`, ":1099511627776"},
+		{`EVAL "return string.sub('abc', -2^32 + 2, 2^32 + 1)" 0`, "abc"},
+		{"XGROUP CREATE stream group 0 MKSTREAM", "+OK"},
+		{"XAUTOCLAIM stream group consumer 0 0 COUNT 5000000000", "*3"},
+	} {
+		if got, err := d.redis(c[0]); err != nil || got != c[1] {
+			t.Errorf("%s: %s = %q, %v; want %q", p.name, c[0], got, err, c[1])
+		}
+	}
+	conn, err := dialLines(d.memcached)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, err := conn.ask("set key 0 0 2147483647"); err != nil || !strings.Contains(got, "too large") {
+		t.Errorf("%s: a memcached value of 2 GiB: %q, %v; want a refusal", p.name, got, err)
+	}
+	conn.Close()
 }
