@@ -8,7 +8,10 @@ import (
 	"math"
 	"os"
 	"os/exec"
+	"path/filepath"
+	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -24,9 +27,11 @@ import (
 )
 
 const (
-	fenceVariable = "CHORD_LOCK_FENCE"
-	minLease      = time.Second // a third of it remains for killing the command
-	maxLease      = 24 * time.Hour
+	fenceVariable   = "CHORD_LOCK_FENCE"
+	holdersVariable = "_CHORD_LOCK_HOLDERS"  // the IDs of the locks under which a command runs
+	minLease        = time.Second            // a third of it remains for killing the command
+	maxGrace        = 500 * time.Millisecond // between SIGTERM and SIGKILL
+	maxLease        = 24 * time.Hour
 
 	// The exit codes of shells.
 	exitCannotRun = 126
@@ -37,33 +42,37 @@ const lockLong = `Wait for the lock NAME, run COMMAND, and release the lock. It 
 the keys NAME and NAME:lease in database 0, always with a quorum. Waiters are not served in order.
 Deleting these keys lets a waiter start before the holder notices.
 
-chord renews the lock's lease while COMMAND runs. If it cannot, it kills COMMAND and its children
-before the lease can expire. They are also killed if chord itself is killed or, except on Windows,
-paused for too long. On Unix, the process lock-guard does that, so do not kill it. Processes that
-COMMAND leaves behind are killed after two seconds. On Unix, chord cannot kill a process of another
-user, or one that has left both its parent and its process group, as a daemon does.
+With --min-hold, the lock stays taken for that long after COMMAND has started, although chord exits
+with COMMAND. Together with --wait 0, a job that cron starts on several machines runs only once.
+
+chord renews the lock's lease while COMMAND runs. If it cannot, COMMAND and its children get SIGTERM,
+and SIGKILL half a second later (sooner if --lease is below 3s), before the lease can expire. They
+are also killed if chord itself is killed or, except on Windows, paused for too long. On Unix, the
+process lock-guard does that, so do not kill it. Processes that COMMAND leaves behind are killed
+after two seconds, with a warning. On Unix, chord cannot kill a process of another user, or a daemon.
 
 If the whole machine is paused, COMMAND can outlive its lease. To protect another system, send it
 the fencing token in CHORD_LOCK_FENCE. The token is the version of the key NAME, and is newer than
 that of every earlier holder.
 
-COMMAND receives the signals HUP, INT, QUIT, TERM, USR1 and USR2. Ctrl-Z is ignored.
+COMMAND receives the signals HUP, TERM, USR1 and USR2. The rest of its process group receives HUP and
+TERM once COMMAND has ended. INT and QUIT go to the whole group. Ctrl-Z is ignored.
 
 The exit code is that of COMMAND, or 128+N if signal N has ended it. Otherwise it is 4 if the lock
-is still held after --wait, 1 if the lock was lost, 126 if COMMAND cannot be run, 127 if COMMAND was
-not found, or another of the codes in "chord --help". On Unix, chord ends with SIGINT in place of the
-code 130, so that Ctrl-C also stops the calling script. If COMMAND has used the terminal, its code 130
-always counts as Ctrl-C.`
+is still held after --wait or by an enclosing "chord lock", 1 if the lock was lost, 126 if COMMAND
+cannot be run, 127 if COMMAND was not found, or another of the codes in "chord --help". On Unix, chord
+ends with SIGINT in place of the code 130, so that Ctrl-C also stops the calling script. If COMMAND
+has used the terminal, its code 130 always counts as Ctrl-C.`
 
 func newLock(a *app) *cobra.Command {
-	var lease, wait time.Duration
+	var lease, wait, minHold time.Duration
 	cmd := &cobra.Command{
 		Use:        "lock NAME -- COMMAND [ARG...]",
 		Short:      "Run a command while holding a lock",
 		SuggestFor: []string{"flock", "mutex"},
 		Long:       lockLong,
 		Example: `  chord lock migrations -- ./migrate up
-  chord lock nightly --wait 0 -- sh -c 'report >report.txt'`,
+  chord lock nightly --wait 0 --min-hold 5m -- sh -c 'report >report.txt'`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			return cli.Args(func(*cobra.Command, []string) error {
 				if cmd.ArgsLenAtDash() != 1 || len(args) < 2 {
@@ -78,16 +87,19 @@ func newLock(a *app) *cobra.Command {
 				return cli.Usagef("--lease must be between 1s and 24h, but is %v", lease)
 			case wait < 0:
 				return cli.Usagef("--wait must not be negative, but is %v", wait)
+			case minHold < 0 || minHold > maxLease:
+				return cli.Usagef("--min-hold must be between 0 and 24h, but is %v", minHold)
 			}
-			request := lock.Request{Key: args[0], Lease: lease, FailOffline: true}
+			request := lock.Request{Key: args[0], Lease: lease, Grace: min(lease/6, maxGrace), MinHold: minHold, FailOffline: true}
 			if cmd.Flags().Changed("wait") {
 				request.GiveUp = time.Now().Add(wait)
 			}
 			return a.runLocked(cmd.Context(), request, args[1:])
 		},
 	}
-	cmd.Flags().DurationVar(&lease, "lease", lock.DefaultLease, "how long the lock stays taken after its holder has failed")
+	cmd.Flags().DurationVar(&lease, "lease", lock.DefaultLease, "about how long the lock stays taken after its holder has failed")
 	cmd.Flags().DurationVar(&wait, "wait", 0, "give up if the lock is not free within this time; 0 tries once (default: wait forever)")
+	cmd.Flags().DurationVar(&minHold, "min-hold", 0, "keep the lock for at least this long, even if the command ends sooner")
 	cli.AlsoCalled(cmd, "lease", "ttl")
 	hintAtFlagErrors(cmd, func(error) string {
 		if cmd.Flags().NArg() < 2 { // the flag precedes the command, so it is meant for chord
@@ -100,7 +112,8 @@ func newLock(a *app) *cobra.Command {
 
 func (a *app) runLocked(ctx context.Context, request lock.Request, args []string) error {
 	path, err := exec.LookPath(args[0])
-	if err != nil {
+	relative := errors.Is(err, exec.ErrDot) && runtime.GOOS != "windows" // on Unix, PATH itself names that directory
+	if err != nil && !relative {
 		return cannotRun(err)
 	}
 	c, hello, err := a.openWithLimits(ctx)
@@ -111,14 +124,19 @@ func (a *app) runLocked(ctx context.Context, request lock.Request, args []string
 	if risk := a.lockRisk(ctx, c, hello); risk != "" { // also with --quiet
 		fmt.Fprintf(a.ErrPage(), "Warning: locks are not safe in this ring, because %s. Two commands may run at once.\n", risk)
 	}
-	held, err := lock.Acquire(ctx, c, new(lock.Queues), request)
+	request.Description = describeHolder(path, request.MinHold)
+	held, err := a.acquire(ctx, c, request)
 	if err != nil {
-		return notAcquired(ctx, err)
+		return err
 	}
-	env := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, fenceVariable+"=") }) // of an outer lock
-	code, err := job.Run(ctx, job.Command{
-		Path: path, Args: args, Env: append(env, fenceVariable+"="+held.Fence().String()), Files: []*os.File{os.Stdin, os.Stdout, os.Stderr},
-	}, held)
+	env := slices.DeleteFunc(os.Environ(), func(v string) bool { // of an outer lock
+		return strings.HasPrefix(v, fenceVariable+"=") || strings.HasPrefix(v, holdersVariable+"=")
+	})
+	env = append(env, fenceVariable+"="+held.Fence().String(), holdersVariable+"="+held.ID()+" "+os.Getenv(holdersVariable))
+	result, err := job.Run(ctx, job.Command{Path: path, Args: args, Env: env, Grace: request.Grace}, held)
+	if len(result.Killed) > 0 { // also with --quiet
+		fmt.Fprintf(a.ErrPage(), "Warning: killed the processes that the command left running: %s\n", strings.Join(result.Killed, ", "))
+	}
 	released := held.Unlock()
 	if released != nil && !errors.Is(released, lock.ErrDeposed) {
 		a.Note("The lock stays taken until its lease expires: %v", released)
@@ -132,21 +150,55 @@ func (a *app) runLocked(ctx context.Context, request lock.Request, args []string
 	case err != nil:
 		return err
 	case errors.Is(released, lock.ErrDeposed):
-		return lockLost(request.Key, fmt.Errorf("the lock was no longer held when the command exited with code %d", code))
-	case code != 0:
-		return errSilent{code}
+		return lockLost(request.Key, fmt.Errorf("the lock was no longer held when the command exited with code %d", result.Code))
+	case result.Code != 0:
+		return errSilent{result.Code}
 	}
 	return nil
 }
 
-func notAcquired(ctx context.Context, err error) error {
-	switch {
-	case errors.Is(err, lock.ErrHeld) && ctx.Err() == nil:
-		return &cli.Failure{Exit: cli.ExitPrecondition, Code: "LOCKED", Message: err.Error(), Retryable: true}
-	case errors.Is(err, node.ErrCondition): // scripts take ExitPrecondition for a busy lock, and try again later
-		return cli.Usagef("%v", err).WithHint("Choose another name.")
+// describeHolder omits the command's arguments, which may be secret.
+func describeHolder(path string, minHold time.Duration) string {
+	host, _ := os.Hostname() // the rest is useful without it
+	text := fmt.Sprintf("%s, process %d on %s", filepath.Base(path), os.Getpid(), host)
+	if minHold > 0 {
+		text += fmt.Sprint(", with --min-hold ", minHold)
 	}
-	return err
+	return text
+}
+
+// acquire waits for the lock, and says who holds it.
+func (a *app) acquire(ctx context.Context, c client, request lock.Request) (*lock.Lock, error) {
+	nested := errors.New("this command already runs under the lock, so it would wait for itself")
+	var holder string
+	request.Held = func(id, description string) error {
+		if slices.Contains(strings.Fields(os.Getenv(holdersVariable)), id) {
+			return nested
+		}
+		first := holder == ""
+		holder = "a program that gives no name"
+		if description != "" {
+			holder = strconv.Quote(description)
+		}
+		if first && !a.JSON() && (request.GiveUp.IsZero() || time.Now().Before(request.GiveUp)) {
+			a.Note("Waiting for the lock %q, which is held by %s.", request.Key, holder)
+		}
+		return nil
+	}
+	held, err := lock.Acquire(ctx, c, new(lock.Queues), request)
+	switch {
+	case errors.Is(err, nested):
+		return nil, &cli.Failure{Exit: cli.ExitPrecondition, Code: "LOCKED", Message: err.Error()}
+	case errors.Is(err, lock.ErrHeld) && ctx.Err() == nil:
+		f := &cli.Failure{Exit: cli.ExitPrecondition, Code: "LOCKED", Message: err.Error(), Retryable: true}
+		if holder != "" { // an attempt that loses a race does not learn the winner
+			f.Hint = "It is held by " + holder + "."
+		}
+		return nil, f
+	case errors.Is(err, node.ErrCondition): // scripts take ExitPrecondition for a busy lock, and try again later
+		return nil, cli.Usagef("%v", err).WithHint("Choose another name.")
+	}
+	return held, err
 }
 
 // adviseLock replaces advice that does not apply to locks.

@@ -24,7 +24,7 @@ import (
 )
 
 func main() {
-	if guarded := job.Guard(os.Args[1:], os.Stdin); guarded {
+	if guarded := job.Guard(os.Args[1:]); guarded {
 		return
 	}
 	ctx, _ := cli.Interruptible(context.Background())

@@ -1,7 +1,9 @@
 package e2e
 
 import (
+	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -115,6 +117,20 @@ func TestLockSupervisesItsCommand(t *testing.T) {
 		{"leftovers", `hold 1m 'sleep 999 & echo'; ended; code wait $!`, "code 0\n"},
 		{"lock deleted", `hold 5s "$tree"; chord del -q "$PWD"; ended; code wait $!`, "code 1\n"},
 		{"chord killed", `hold 1h "$tree"; kill -KILL $!; ended; code wait $!`, "code 137\n"},
+		{"guard killed", `hold 1h 'trap "kill -KILL $PPID" USR1; sleep 999 & echo; wait; wait'; kill -USR1 $!; ended; code wait $!`, "code 1\n"},
+		// If that orphaned the command's group, the system would end the shell with SIGHUP before the guard could look.
+		{"chord killed while a process is stopped", `hold 1h 'sleep 999 & kill -STOP $!; timeout 999 sh -c "echo; exec sleep 999"; true'
+			kill -KILL $!; ended; code wait $!`, "code 137\n"},
+		{"chord killed after a signal", `hold 1h 'sh -c "trap \"echo; exit\" TERM; timeout 999 sh -c \"echo; exec sleep 999\" & wait"; true'
+			kill $!; read -r <&3; kill -KILL $!; ended; code wait $!`, "code 137\n"},
+		{"TERM, then KILL", `hold 5s 'trap "echo TERM" TERM; echo; while :; do sleep 9 & wait; done'; chord del -q "$PWD"; ended; code wait $!`, "TERM\ncode 1\n"},
+		{"TERM while chord is paused", `hold 4s 'trap "echo TERM; exit" TERM; echo; sleep 999 & wait'; kill -STOP $!; head -n 1 <&3; kill -CONT $!; code wait $!`, "TERM\ncode 1\n"},
+		{"daemon under nested locks", `export daemon='touch detached; until [ -e finish ]; do sleep 0.02; done; echo alive'
+			hold 5s 'chord lock t -- sh -c "setsid -f sh -c \"\$daemon\"; until [ -e detached ]; do sleep 0.02; done; echo; sleep 999"'
+			chord del -q "$PWD"; code wait $!; touch finish; ended`, "code 1\nalive\n"},
+		{"minimum hold", `for i in 1 2 3; do code chord lock p --wait 0 --min-hold 1h -- echo ran; done`, "ran\ncode 0\ncode 4\ncode 4\n"},
+		{"names the holder", `hold 1m "$tree"; for w in 0 1s; do { chord lock "$PWD" --wait $w -- true 2>&1 || true; } | grep -c "sh, process $! on"; done; kill $!; ended`, "1\n2\n"},
+		{"nested through another lock", `code chord lock q -- chord lock r -- chord lock q -- echo ran`, "code 4\n"},
 		{"chord killed by name", `hold 1h "$tree"; killed=
 			for p in $(grep -ls "^PPid:.$!$" /proc/[0-9]*/status | cut -d/ -f3) $!; do
 				read -rd '' name </proc/$p/cmdline
@@ -149,4 +165,21 @@ func TestLockSupervisesItsCommand(t *testing.T) {
 			}
 		})
 	}
+	// The system sends SIGHUP to the command, which has the terminal, and that orphans the group of timeout.
+	t.Run("leader of the session killed", func(t *testing.T) {
+		cmd := bashScript(t, t.TempDir(), ring, `exec chord lock s -- sh -c 'timeout 60 sh -c "kill -KILL $0; exec sleep 60"; true' $$`)
+		terminal := openTerminal(t).slave
+		cmd.Stdin, cmd.Stdout, cmd.SysProcAttr = terminal, terminal, &syscall.SysProcAttr{Setsid: true, Setctty: true}
+		stderr, err := cmd.StderrPipe()
+		if err := errors.Join(err, cmd.Start()); err != nil {
+			t.Fatal(err)
+		}
+		began := time.Now()
+		if out, err := io.ReadAll(stderr); err != nil || time.Since(began) > 50*time.Second {
+			t.Errorf("a process has outlived chord (%v)\n%s", err, out)
+		}
+		if err := cmd.Wait(); cmd.ProcessState.String() != "signal: killed" {
+			t.Errorf("got %v, want chord to be killed", err)
+		}
+	})
 }

@@ -129,7 +129,8 @@ func chorddSays(t *testing.T, args ...string) string {
 
 // terminal is what somebody sees who has started a program.
 type terminal struct {
-	slave *os.File // for the program
+	slave    *os.File // for the program
+	keyboard *os.File
 
 	mu    sync.Mutex
 	shown bytes.Buffer
@@ -145,7 +146,7 @@ func openTerminal(t *testing.T) *terminal {
 	if err == nil {
 		err = unix.IoctlSetPointerInt(int(master.Fd()), unix.TIOCSPTLCK, 0)
 	}
-	s := &terminal{}
+	s := &terminal{keyboard: master}
 	if err == nil {
 		s.slave, err = os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
 	}

@@ -53,6 +53,15 @@ type Request struct {
 	GiveUp time.Time
 	// FailOffline ends the wait when the peer works offline, which may last for days.
 	FailOffline bool
+	// Grace extends the lease in the ring, but not the Lock's deadline, so that the holder has time to stop its work.
+	Grace time.Duration
+	// MinHold is how long after its acquisition the lock stays taken, even if its holder unlocks it or dies.
+	MinHold time.Duration
+	// Description tells waiters who holds the lock.
+	Description string
+	// Held, if not nil, is called whenever an attempt finds another holder. It receives that holder's [Lock.ID] and
+	// description, which may be empty. An error ends the wait.
+	Held func(id, description string) error
 }
 
 // Lock is an acquired lock. Its methods are safe for concurrent use.
@@ -60,7 +69,8 @@ type Lock struct {
 	ring          Ring
 	key, leaseKey string
 	holder        []byte // the value of both keys, which is unique to this Lock
-	lease         time.Duration
+	lease, grace  time.Duration
+	keepUntil     time.Time // the end of Request.MinHold
 	fence         node.Version
 	deadline      atomic.Pointer[time.Time]
 
@@ -75,7 +85,10 @@ func Acquire(ctx context.Context, ring Ring, queues *Queues, r Request) (*Lock, 
 	key := r.Key
 	l := &Lock{
 		ring: ring, key: key, leaseKey: key + leaseSuffix, holder: []byte(holderPrefix + rand.Text()),
-		lease: r.Lease, renewed: make(chan struct{}),
+		lease: r.Lease, grace: r.Grace, renewed: make(chan struct{}),
+	}
+	if r.Description != "" {
+		l.holder = append(l.holder, " "+r.Description...)
 	}
 	if strings.HasSuffix(key, leaseSuffix) { // it would overwrite the lease of another lock
 		return nil, fmt.Errorf("lock %q: %w: the key must not end in %q", key, node.ErrInvalid, leaseSuffix)
@@ -109,9 +122,11 @@ func (l *Lock) contend(ctx context.Context, queues *Queues, r Request) (until ti
 		switch {
 		case err != nil:
 		case !lease.version.IsZero() && !lease.ours: // it is ours after an attempt with an unknown outcome
-			err = ErrHeld
+			if err = ErrHeld; r.Held != nil {
+				err = cmp.Or(r.Held(parseHolder(lease.holder)), err)
+			}
 		default:
-			wrote = true
+			wrote, l.keepUntil = true, time.Now().Add(r.MinHold)
 			until, err = l.acquire(ctx, key, lease)
 		}
 		if err == nil {
@@ -131,6 +146,7 @@ func (l *Lock) contend(ctx context.Context, queues *Queues, r Request) (until ti
 			err = clienterr.Combine(ctx.Err(), err)
 		}
 		if wrote {
+			l.keepUntil = time.Time{}
 			_ = l.release() // otherwise the lease expires
 		}
 		return until, err
@@ -146,7 +162,13 @@ func temporary(err error) bool {
 // lockKey is the state of one of a lock's keys.
 type lockKey struct {
 	version node.Version // zero if the key does not exist
+	holder  []byte
 	ours    bool
+}
+
+func parseHolder(value []byte) (id, description string) {
+	id, description, _ = strings.Cut(string(value[len(holderPrefix):]), " ")
+	return id, description
 }
 
 // read returns the state of the lock's key and of its lease key.
@@ -161,7 +183,7 @@ func (l *Lock) read(ctx context.Context) (key, lease lockKey, err error) {
 		case !bytes.HasPrefix(a.Result.Value, []byte(holderPrefix)):
 			return key, lease, fmt.Errorf("%w: the key %q holds a value that is not a lock", node.ErrCondition, gets[i].Key)
 		default:
-			keys[i] = lockKey{a.Result.Version, bytes.Equal(a.Result.Value, l.holder)}
+			keys[i] = lockKey{a.Result.Version, a.Result.Value, bytes.Equal(a.Result.Value, l.holder)}
 		}
 	}
 	return keys[0], keys[1], nil
@@ -190,7 +212,7 @@ func (l *Lock) acquire(ctx context.Context, key, lease lockKey) (until time.Time
 // extend writes the lease key, unless it has changed. It returns when the new lease must be considered expired.
 func (l *Lock) extend(ctx context.Context, lease lockKey) (until time.Time, err error) {
 	until = LeaseDeadline(l.lease)
-	_, err = l.put(ctx, l.leaseKey, lease.version, l.lease)
+	_, err = l.put(ctx, l.leaseKey, lease.version, max(l.lease+l.grace, time.Until(l.keepUntil)))
 	return until, err
 }
 
@@ -277,6 +299,12 @@ func (l *Lock) renewOnce() (until time.Time, err error) {
 // Deadline returns when the lock is lost unless it is renewed first. The lease expires in the ring a little later.
 func (l *Lock) Deadline() time.Time { return *l.deadline.Load() }
 
+// ID returns a word that is unique to this acquisition.
+func (l *Lock) ID() string {
+	id, _ := parseHolder(l.holder)
+	return id
+}
+
 // Fence returns the fencing token, which is newer than the tokens of all earlier holders of the lock.
 func (l *Lock) Fence() node.Version { return l.fence }
 
@@ -304,8 +332,8 @@ func (l *Lock) stop() error {
 // ReleaseTimeout limits how long the release of a lock may delay its caller.
 const ReleaseTimeout = 5 * time.Second
 
-// release deletes the keys that this Lock has written. It returns ErrDeposed if the lock's key belongs to another
-// holder.
+// release deletes the keys that this Lock has written, or lets the lease expire at the end of Request.MinHold. It
+// returns ErrDeposed if the lock's key belongs to another holder.
 func (l *Lock) release() error {
 	ctx, cancel := context.WithTimeout(context.Background(), ReleaseTimeout)
 	defer cancel()
@@ -317,7 +345,11 @@ func (l *Lock) release() error {
 		if err == nil && key.ours {
 			_, err = l.ring.Do(ctx, ifUnchanged(node.Op{Kind: node.OpDelete, Key: []byte(l.key)}, key.version))
 		}
-		if err == nil && lease.ours {
+		switch rest := time.Until(l.keepUntil); {
+		case err != nil || !lease.ours:
+		case rest >= time.Millisecond:
+			_, err = l.put(ctx, l.leaseKey, lease.version, rest)
+		default:
 			_, err = l.ring.Do(ctx, ifUnchanged(node.Op{Kind: node.OpDelete, Key: []byte(l.leaseKey)}, lease.version))
 		}
 		var changed *node.ConditionError

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"os/signal"
+	"syscall"
 	"time"
 )
 
@@ -24,12 +25,21 @@ type Lease interface {
 	Deadline() time.Time      // advances with each renewal
 }
 
-// Command is a program to run.
+// Command is a program to run. It inherits this program's descriptors.
 type Command struct {
-	Path  string
-	Args  []string // including the program's name
-	Env   []string
-	Files []*os.File // standard input, output and error
+	Path string
+	Args []string // including the program's name
+	Env  []string
+	// Grace is the time from SIGTERM, at the lease's deadline, to SIGKILL. Windows has no such signal, and kills at once.
+	Grace time.Duration
+}
+
+var standardFiles = []*os.File{os.Stdin, os.Stdout, os.Stderr}
+
+// Result is how a job has ended.
+type Result struct {
+	Code   int      // the command's exit code, which is 128+N after signal N
+	Killed []string // describes the processes that the command has left behind
 }
 
 // exit is how a command has ended.
@@ -38,31 +48,46 @@ type exit struct {
 	err  error
 }
 
-// Run runs a command and returns its exit code, which is 128+N after signal N. It kills the processes that the command
-// leaves behind. ctx can only prevent the start: from then on, the command receives the signals and decides.
-func Run(ctx context.Context, c Command, lease Lease) (code int, err error) {
+// catchSignals returns the signals that are meant for the command. Those that this program's caller has ignored, as
+// nohup does, stay ignored, so that the command ignores them too.
+func catchSignals() chan os.Signal {
 	signals := make(chan os.Signal, 16)
 	for _, s := range forwarded {
-		if !signal.Ignored(s) { // under nohup, the command must ignore it too
+		if ignoredAtStart[s] {
+			signal.Ignore(s)
+		} else {
 			signal.Notify(signals, s)
 		}
 	}
+	return signals
+}
+
+// ignoredAtStart is computed before the program can catch a signal. The Go runtime reveals only SIGHUP and SIGINT. A
+// shell ignores SIGQUIT together with SIGINT, for a command in the background.
+var ignoredAtStart = map[os.Signal]bool{
+	syscall.SIGHUP: signal.Ignored(syscall.SIGHUP), os.Interrupt: signal.Ignored(os.Interrupt), syscall.SIGQUIT: signal.Ignored(os.Interrupt),
+}
+
+// Run runs a command, and kills the processes that it leaves behind. ctx can only prevent the start: from then on, the
+// command receives the signals and decides.
+func Run(ctx context.Context, c Command, lease Lease) (Result, error) {
+	signals := catchSignals()
 	defer signal.Stop(signals)
 	t, err := newTree()
 	if err != nil {
-		return 0, err
+		return Result{}, err
 	}
 	defer t.close()
 	deadline := lease.Deadline()
 	expired := func() bool { return lease.Context().Err() != nil || !time.Now().Before(deadline) }
 	switch {
 	case ctx.Err() != nil:
-		return 0, ctx.Err()
+		return Result{}, ctx.Err()
 	case expired():
-		return 0, ErrExpired
+		return Result{}, ErrExpired
 	}
 	if err := t.start(c, deadline); err != nil {
-		return 0, err
+		return Result{}, err
 	}
 	exited := make(chan exit, 1)
 	go func() { exited <- t.wait() }()
@@ -80,17 +105,18 @@ func Run(ctx context.Context, c Command, lease Lease) (code int, err error) {
 		case <-tick.C:
 		}
 		// This uses the deadline that the guard knows, because the guard may be what has ended the command.
-		if expired() {
-			return 0, errors.Join(ErrExpired, t.kill())
+		if expired() || errors.Is(result.err, ErrExpired) {
+			return Result{}, errors.Join(ErrExpired, t.expire())
 		}
 		deadline = lease.Deadline()
 		running := t.poll(deadline)
 		switch {
 		case ended.IsZero():
 		case !running:
-			return result.code, result.err
+			return Result{Code: result.code}, result.err
 		case time.Since(ended) > lingerTime:
-			return result.code, errors.Join(result.err, t.kill())
+			left := t.members()
+			return Result{Code: result.code, Killed: left}, errors.Join(result.err, t.kill())
 		}
 	}
 }

@@ -5,7 +5,16 @@ import (
 	"fmt"
 	"os"
 	"strconv"
+
+	"golang.org/x/sys/unix"
 )
+
+// adoptOrphans makes this process the parent of its descendants whose parents end. If the leader of a terminal's
+// session is killed, SIGHUP may end the command before the guard has listed its children.
+func adoptOrphans() {
+	_ = os.WriteFile("/proc/self/comm", []byte(guardName), 0) // an enclosing job recognizes a guard by this name
+	_ = unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
+}
 
 // processes returns the process table, by ID.
 func processes() (map[int]process, error) {
@@ -23,10 +32,10 @@ func processes() (map[int]process, error) {
 		if err != nil { // it has ended, or is hidden from this user
 			continue
 		}
-		var state string
 		var p process
-		afterName := stat[bytes.LastIndexByte(stat, ')')+1:]
-		if _, err := fmt.Sscan(string(afterName), &state, &p.parent, &p.group); err == nil {
+		nameEnd := bytes.LastIndexByte(stat, ')')
+		if _, err := fmt.Sscanf(string(stat[nameEnd+1:]), " %c %d %d", &p.state, &p.parent, &p.group); err == nil {
+			p.name = string(stat[bytes.IndexByte(stat, '(')+1 : nameEnd])
 			table[id] = p
 		}
 	}

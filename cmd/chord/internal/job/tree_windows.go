@@ -3,7 +3,6 @@ package job
 import (
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"runtime"
 	"syscall"
@@ -16,7 +15,7 @@ import (
 var forwarded = []os.Signal{os.Interrupt, syscall.SIGTERM}
 
 // Guard returns false, because Windows itself ends the job when this program dies.
-func Guard([]string, io.Reader) bool { return false }
+func Guard([]string) bool { return false }
 
 // tree is a command and its descendants, which inherit its job object.
 type tree struct {
@@ -46,7 +45,7 @@ func newTree() (*tree, error) {
 // start creates the process suspended, so that it has no children before it is in the job.
 func (t *tree) start(c Command, _ time.Time) (err error) {
 	t.process, err = os.StartProcess(c.Path, c.Args, &os.ProcAttr{
-		Env: c.Env, Files: c.Files, Sys: &syscall.SysProcAttr{CreationFlags: windows.CREATE_SUSPENDED},
+		Env: c.Env, Files: standardFiles, Sys: &syscall.SysProcAttr{CreationFlags: windows.CREATE_SUSPENDED},
 	})
 	if err != nil {
 		return err
@@ -112,13 +111,27 @@ type accounting struct {
 
 // poll reports whether any process may remain.
 func (t *tree) poll(time.Time) (running bool) {
+	n, err := t.count()
+	return err != nil || n > 0
+}
+
+func (t *tree) members() []string {
+	if n, err := t.count(); err == nil {
+		return []string{fmt.Sprint(n, " in all")}
+	}
+	return []string{"an unknown number"}
+}
+
+func (t *tree) count() (uint32, error) {
 	info := new(accounting)
 	var pinner runtime.Pinner
 	pinner.Pin(info)
 	defer pinner.Unpin()
 	err := windows.QueryInformationJobObject(t.job, windows.JobObjectBasicAccountingInformation, uintptr(unsafe.Pointer(info)), uint32(unsafe.Sizeof(*info)), nil)
-	return err != nil || info.activeProcesses > 0
+	return info.activeProcesses, err
 }
+
+func (t *tree) expire() error { return t.kill() }
 
 func (t *tree) kill() error { return windows.TerminateJobObject(t.job, 1) }
 
