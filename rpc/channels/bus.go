@@ -26,8 +26,8 @@ const (
 	prompt = time.Second
 	// look is how often a process looks who is next to it in the ring.
 	look = time.Second
-	// greetEvery is how often processes exchange what they know although there is no news, in a ring of up to
-	// manyProcesses: so those find one another again that were parted.
+	// greetEvery is how often a server calls a peer although it has no news, if it has up to manyProcesses peers. Servers
+	// thus find each other again after a partition.
 	greetEvery    = 10 * time.Second
 	manyProcesses = 50
 
@@ -55,8 +55,9 @@ type Peers interface {
 	Subscriptions(ctx context.Context, addr string, request *chordv1.SubscriptionsRequest) (*chordv1.SubscriptionsResponse, error)
 }
 
-// Bus implements publish/subscribe on one server, and exchanges messages with the buses of the other servers. It stays
-// idle until a client on any server uses a channel. A Bus is safe for concurrent use.
+// Bus implements publish/subscribe on one server, and exchanges messages with the buses of the other servers. It asks
+// its neighbors once which servers have subscribers, and otherwise stays idle until a client on any server uses a channel.
+// A Bus is safe for concurrent use.
 type Bus struct {
 	chordv1.UnimplementedChannelServiceServer
 	setup   Setup
@@ -73,8 +74,6 @@ type Bus struct {
 
 	mu      sync.Mutex
 	news    sync.Cond // of peers
-	awake   bool
-	entered bool // all others have been asked what they want to hear
 	peers   map[string]*peer
 	turn    uint64 // of the latest call to any of them, who may remember it for longer than this process them
 	wants   wants  // of the clients here, and of those who are about to subscribe
@@ -83,6 +82,16 @@ type Bus struct {
 	events  events
 	heeded  atomic.Bool
 	leaving bool // see leave
+
+	// See contacts.go.
+	neighbors []string  // the latest result of around
+	joined    time.Time // when introduce ended
+	used      time.Time // of the latest command or keyspace notification
+	wanted    time.Time // of the latest start or end of a subscription
+	awake     bool      // run is running
+	entered   bool      // the peers that matter have responded since the latest refresh
+	surveying bool      // it is contacting every server of the ring
+	surveyed  bool      // it has done so before
 
 	// See gaps.go and witness.go.
 	published *wants            // the numbers of all messages that were published here; may be nil
@@ -104,6 +113,9 @@ func New(s Setup) *Bus {
 	b.news.L = &b.mu
 	b.life, b.end = context.WithCancel(context.Background())
 	b.feed = b.newFeed()
+	if s.Process != nil && s.Peers != nil {
+		b.tasks.Go(b.introduce)
+	}
 	return b
 }
 
@@ -142,162 +154,24 @@ func (b *Bus) leave(ctx context.Context) {
 	b.await(ctx, func() bool { return !slices.ContainsFunc(called, func(p *peer) bool { return p.calling }) })
 }
 
-// wake begins to look for others. The caller holds the lock.
-func (b *Bus) wake() {
-	if !b.awake && b.life.Err() == nil && b.setup.Process != nil {
-		b.awake = true
-		b.tasks.Go(b.run)
-	}
-}
-
-// run keeps in touch with the others.
-func (b *Bus) run() {
-	for {
-		next := b.around()
-		b.mu.Lock()
-		b.forget(next)
-		b.meet(next)
-		for _, p := range b.peers {
-			b.check(p, slices.Contains(next, p.addr))
-		}
-		b.mu.Unlock()
-		b.reportGaps()
-		select {
-		case <-time.After(look):
-		case <-b.life.Done():
-			return
-		}
-	}
-}
-
-// check calls a peer if that is due, and notices that it has been down for too long. The caller holds the lock.
-func (b *Bus) check(p *peer, adjacent bool) {
-	retry := p.down && (len(p.posts) > 0 || len(p.announcements) > 0 || adjacent)
-	suspect := p.adjacent && !adjacent && p.published != nil // the ring may have noticed that a publisher has crashed
-	p.adjacent = adjacent
-	if retry || suspect || time.Now().After(p.next) {
-		p.ask = true
-		b.call(p)
-	}
-	due := !p.lost
-	if !p.recheck.IsZero() && time.Now().After(p.recheck) {
-		due, p.recheck = true, time.Time{}
-	}
-	if p.down && due && time.Since(p.failing) > lostAfter {
-		b.lose(p)
-	}
-}
-
-// around returns the addresses of the processes next to this one in the ring.
-func (b *Bus) around() (addrs []string) {
-	if b.setup.Process == nil {
-		return nil
-	}
-	for _, n := range b.setup.Process.Nodes() {
-		view, err := b.setup.Process.Neighbors(n.ID)
-		if err != nil {
-			continue // it has no place yet
-		}
-		for _, r := range append(view.Succs, view.Pred) {
-			if r.Addr != "" && r.Addr != b.setup.Addr {
-				addrs = append(addrs, r.Addr)
-			}
-		}
-	}
-	slices.Sort(addrs)
-	return slices.Compact(addrs)
-}
-
-// meet gets in touch with processes that are new. The caller holds the lock.
-func (b *Bus) meet(addrs []string) {
-	for _, addr := range addrs {
-		if addr != b.setup.Addr {
-			b.peerAt(addr)
-		}
-	}
-}
-
-// peerAt returns the peer at another server's address, and calls it if it is new. The caller holds the lock.
-func (b *Bus) peerAt(addr string) *peer {
-	p := b.peers[addr]
-	if p == nil {
-		p = &peer{addr: addr, ask: true, source: b.forgotten[addr], unsure: make(map[uint32]bool), announcements: make(map[route]*wants)}
-		b.peers[addr] = p
-		delete(b.forgotten, addr)
-		b.openSession(p)
-		b.call(p)
-	}
-	return p
-}
-
-// openSession assumes that the peer has received none of the messages so far. The caller holds the lock.
-func (b *Bus) openSession(p *peer) {
-	b.turn++
-	p.session, p.skipped = b.turn, b.published.clone()
-	b.passOnAnnounced(p)
-}
-
-// forget gives up the processes that do not answer and that nobody knows any more who does. The caller holds the lock.
-func (b *Bus) forget(next []string) {
-	if b.absent() { // noticeAbsence needs them
-		return
-	}
-	named := make(map[string]bool)
-	for _, addr := range next {
-		named[addr] = true
-	}
-	for _, p := range b.peers {
-		for _, addr := range p.around {
-			named[addr] = named[addr] || !p.down
-		}
-	}
-	for addr, p := range b.peers {
-		if p.down && p.lost && !p.calling && !named[addr] && time.Since(p.contact) > forgetAfter {
-			b.remember(p)
-			delete(b.peers, addr)
-			b.heed()
-		}
-	}
-}
-
 // promptly returns the context of a command, which ends when that has waited for long enough.
 func (b *Bus) promptly() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(b.life, prompt)
 }
 
-// enter sees to it that the process knows what is wanted anywhere, and that everybody knows it. Those next to it name
-// others, and so on: who is in the ring before is found, and who comes later finds this one. ctx is that of a command,
-// which has half of its time left for what it is about.
-func (b *Bus) enter(ctx context.Context) {
-	b.mu.Lock()
-	entered := b.entered
-	b.mu.Unlock()
-	if entered {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, prompt/2)
-	defer cancel()
-	next := b.around()
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.wake()
-	b.meet(next)
-	if b.until(ctx, func(p *peer) bool { return p.answered }) {
-		b.entered = true
-	}
+// until waits until b.all(holds) is true, or ctx ends. It reports whether it is. The caller holds the lock.
+func (b *Bus) until(ctx context.Context, holds func(p *peer) bool) bool {
+	return b.await(ctx, func() bool { return b.all(holds) })
 }
 
-// until waits until something holds for all processes that answer, or ctx ends. It reports whether it does. The caller
-// holds the lock.
-func (b *Bus) until(ctx context.Context, holds func(p *peer) bool) bool {
-	return b.await(ctx, func() bool {
-		for _, p := range b.peers {
-			if !p.down && !holds(p) {
-				return false
-			}
+// all reports whether something holds for all peers that are not down. The caller holds the lock.
+func (b *Bus) all(holds func(p *peer) bool) bool {
+	for _, p := range b.peers {
+		if !p.down && !holds(p) {
+			return false
 		}
-		return true
-	})
+	}
+	return true
 }
 
 // await waits until done returns true or ctx ends, and returns the last result of done. The caller holds the lock.

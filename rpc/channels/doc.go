@@ -3,7 +3,7 @@
 // Unlike a key, a channel has no owner. Each server announces its clients' subscriptions to all other servers. A server
 // replies to a client's subscribe request once all reachable servers know about the subscription. When a client
 // publishes a message, the client's server sends the message directly to each server that has a subscriber. Delivery is
-// at most once.
+// at most once. Only a server with subscribers keeps in touch with all others (contacts.go).
 //
 // A message stays in the sender's queue until the other server has acknowledged it, and a failed call is repeated. If
 // the queue gets too long or too old, the sender drops messages and reports their topics in its next call. The other

@@ -107,7 +107,7 @@ func (b *Bus) tellEvents() {
 			return
 		}
 		for some := range slices.Chunk(messages, maxPosts) { // the lock is not held for long
-			b.Publish(some)
+			b.publish(some, false)
 		}
 		if missed != nil {
 			b.reportMissed(missed)

@@ -19,11 +19,13 @@ type cluster struct {
 	t     *testing.T
 	tasks sync.WaitGroup
 
-	mu      sync.Mutex
-	servers map[string]*server // the latest process at each address
-	cut     func(from, to string) bool
-	legacy  string // the address of a server that acts as release 633a7a39
-	calls   int
+	mu         sync.Mutex
+	servers    map[string]*server // the latest process at each address
+	cut        func(from, to string) bool
+	legacy     string // the address of a server that acts as release 633a7a39
+	successors int    // the length of a successor list; 0 for no limit
+	calls      int    // of Relay
+	clients    []*client
 }
 
 // server is one process. It implements channels.Process and channels.Peers for its Bus.
@@ -128,13 +130,19 @@ func (s *server) stop() {
 
 func (s *server) Nodes() []ring.Ref { return []ring.Ref{{Addr: s.addr}} }
 
-// Neighbors returns all servers that s can reach.
+// Neighbors returns the servers that s can reach.
 func (s *server) Neighbors(ring.ID) (view ring.View, err error) {
 	s.running()
 	s.locked(func() {
 		for _, addr := range slices.Sorted(maps.Keys(s.servers)) {
 			if other := s.servers[addr]; !other.dead && other.resumed == nil && (s.cut == nil || !s.cut(s.addr, addr)) {
 				view.Succs = append(view.Succs, ring.Ref{Addr: addr})
+			}
+		}
+		if self := slices.Index(view.Succs, ring.Ref{Addr: s.addr}); s.successors > 0 && self >= 0 {
+			after := slices.Concat(view.Succs[self+1:], view.Succs[:self])
+			if len(after) > s.successors {
+				view.Pred, view.Succs = after[len(after)-1], after[:s.successors]
 			}
 		}
 	})
@@ -187,8 +195,20 @@ func (s *server) Relay(ctx context.Context, addr string, q *chordv1.RelayRequest
 	return a, nil
 }
 
-func (s *server) Subscriptions(context.Context, string, *chordv1.SubscriptionsRequest) (*chordv1.SubscriptionsResponse, error) {
-	return nil, errAway
+func (s *server) Subscriptions(ctx context.Context, addr string, q *chordv1.SubscriptionsRequest) (*chordv1.SubscriptionsResponse, error) {
+	if !s.running() || !s.travel(s.addr, addr) {
+		return nil, errAway
+	}
+	var callee *server
+	s.locked(func() {
+		if other := s.servers[addr]; !other.dead && other.resumed == nil && s.legacy != s.addr && s.legacy != addr {
+			callee = other
+		}
+	})
+	if callee == nil {
+		return nil, errAway
+	}
+	return callee.bus.Subscriptions(ctx, q)
 }
 
 // client is a subscriber that unsubscribes when it is told of a gap, as a disconnected client does.
@@ -206,7 +226,33 @@ func (s *server) subscribe(topic channels.Topic) *client {
 	if err := s.bus.Subscribe(c, []channels.Topic{topic}, func(channels.Topic) {}); err != nil {
 		s.t.Error(err)
 	}
+	s.locked(func() { s.clients = append(s.clients, c) })
 	return c
+}
+
+// unsubscribeAll disconnects all clients.
+func (c *cluster) unsubscribeAll() {
+	for _, client := range c.clients {
+		client.Missed()
+	}
+}
+
+// cost returns the calls of Relay during a function and the following second.
+func (c *cluster) cost(do func()) (calls int) {
+	c.locked(func() { c.calls = 0 })
+	do()
+	time.Sleep(time.Second)
+	c.locked(func() { calls = c.calls })
+	return calls
+}
+
+// isSilent checks that the servers stop calling each other.
+func (c *cluster) isSilent() {
+	c.t.Helper()
+	time.Sleep(4 * time.Minute)
+	if calls := c.cost(func() { time.Sleep(2 * time.Minute) }); calls > 0 {
+		c.t.Errorf("a ring without clients made %d calls in two minutes", calls)
+	}
 }
 
 func (c *client) Hear(n *channels.News) {

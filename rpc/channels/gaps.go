@@ -25,7 +25,7 @@ const (
 type source struct {
 	process   uint64 // changes whenever the peer restarts; 0 if unknown
 	published *wants // numbers on which that process has published, or may have; may be nil
-	lost      bool   // it counts as crashed, and the subscribers at risk have been disconnected
+	lost      bool   // it counts as crashed, and any subscribers at risk have been disconnected
 	stopped   bool   // it has stopped, and has delivered or reported all of its messages
 	legacy    bool   // it runs release 633a7a39 or older, whose stop cannot be told from a crash
 }
@@ -45,6 +45,7 @@ func (b *Bus) identify(p *peer, process, session uint64) {
 	p.contact, p.lost, p.legacy = time.Now(), false, session == 0
 	if session > p.remoteSession {
 		p.remoteSession, p.knows = session, 0
+		p.version, p.wants = 0, wants{} // a peer that has forgotten this server does not report that its subscribers have gone
 		b.doubtAll(p)
 		if known && b.confirmed[eventsNumber] { // it has not even created notifications while it knew of no subscriber
 			p.unsure[eventsNumber] = true
@@ -66,16 +67,19 @@ func (b *Bus) startOver(p *peer, process uint64) {
 		}
 		b.orphan(p)
 		b.openSession(p)
-		clear(b.witnessed) // it may have been their target or their witness
+		clear(p.announcements) // they were for its earlier process
+		clear(b.witnessed)     // it may have been their target or their witness
 	}
 	p.previous, p.previousContact, p.source = p.process, p.contact, source{process: process}
-	p.turn, p.remoteSession, p.version = 0, 0, 0
+	p.turn, p.remoteSession, p.version, p.wants = 0, 0, 0, wants{}
 	clear(p.unsure)
 }
 
 // absent reports whether this server has lost contact with several others at once, and has none left. It was then
 // probably paused or cut off.
-func (b *Bus) absent() bool { return b.company > 1 && time.Since(b.contact) > absentAfter }
+func (b *Bus) absent() bool {
+	return b.subscribing() && b.company > 1 && time.Since(b.contact) > absentAfter
+}
 
 // noticeAbsence makes every peer account for the time in which this server was absent. A peer that has forgotten this
 // server has announced nothing to it, so the peer's crash must disconnect all subscribers.

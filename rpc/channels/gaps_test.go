@@ -241,6 +241,7 @@ func TestGapBeforeConfirmation(t *testing.T) {
 func TestUnknownSubscription(t *testing.T) {
 	inCluster(t, "unreachable during SUBSCRIBE", 3, func(c *cluster) {
 		subscribeAll(c.at("a"), "other")
+		c.at("b").publishAll("other", "") // otherwise b would first ask a, and keep the message for it meanwhile
 		c.cutLink("a", "b")
 		news, quiet := subscribeAll(c.at("a"), "news"), subscribeAll(c.at("a"), "quiet")
 		c.at("b").publishAll("news", "1")
@@ -373,6 +374,7 @@ func TestCostOfWitnesses(t *testing.T) {
 			})
 		}
 		subscribeAll(c.at("h"), "news")
+		c.at("b").publishAll("other", "") // a server's first message also finds the others
 		costs("news", 1+3, 2*time.Millisecond)
 		costs("news", 1, 2*time.Millisecond)
 		time.Sleep(100 * time.Millisecond)

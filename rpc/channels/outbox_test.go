@@ -147,6 +147,7 @@ func TestOverflowIsReported(t *testing.T) {
 		raced.Bubble(t, func(t *testing.T) {
 			w := newWorld(t, 2)
 			e := listenForGaps(t, w.buses["p01"], channels.Topic{Name: channel}, 0)
+			time.Sleep(time.Second) // a call from p01 would make it count as reachable
 			overflow(w, w.buses["p00"])
 			time.Sleep(time.Minute)
 			if heard := e.take(); !slices.Contains(heard, "gap") {

@@ -22,9 +22,11 @@ type peer struct {
 	contact  time.Time // of the latest successful call in either direction
 	failing  time.Time // since when it is down
 	next     time.Time
+	interval time.Duration // at which it calls while it has subscribers
 	pause    time.Duration // between calls while it is down
-	around   []string      // whom it knows
+	around   []string      // the servers that it has named in its latest response
 	adjacent bool          // it is a neighbor in the ring
+	sighted  time.Time     // when it last was one
 	outdated bool          // it runs release ec927ce1; see leaveOut
 
 	// Which messages may have been lost between the two servers; see gaps.go and witness.go.
@@ -38,6 +40,8 @@ type peer struct {
 	announcements          map[route]*wants // that it has not acknowledged
 	announced              *wants           // numbers that its process has announced to this server as a witness; may be nil
 	inherited              *wants           // numbers that ended publishers may have skipped, until it has acknowledged them; may be nil
+	witness                bool             // it has acknowledged an announcement of this server
+	awaitedBy              []*peer          // they get its announcements once a call has shown whether its process still runs
 	toldLeaving            bool             // it knows that this server is stopping
 
 	// What its clients want to hear.
@@ -113,7 +117,8 @@ func (b *Bus) request(p *peer) *chordv1.RelayRequest {
 	if failed && len(p.posts) > 0 && time.Since(p.posts[0].published) > keepFor {
 		p.dropAll()
 	}
-	pending := len(p.posts) > 0 || p.missed != nil || len(p.announcements) > 0 || len(p.unsure) > 0 || b.leaving && !p.toldLeaving
+	pending := len(p.posts) > 0 || p.missed != nil || len(p.announcements) > 0 || len(p.unsure) > 0 || p.inherited != nil ||
+		b.leaving && !p.toldLeaving
 	needed := p.ask || p.tell || !p.down && pending
 	if !needed || b.life.Err() != nil {
 		p.calling = false
@@ -136,6 +141,7 @@ func (b *Bus) request(p *peer) *chordv1.RelayRequest {
 		Wants:   &chordv1.Wants{Since: p.knows, Until: b.version, Changed: p.told.differences(&p.telling)},
 		Session: p.session, Unsure: slices.Collect(maps.Keys(p.unsure)), Skipped: p.skipped.common(&p.wants),
 		Announcements: p.pendingAnnouncements(), Leaving: b.leaving && len(p.posts) == 0,
+		IntervalMs: uint32(b.interval().Milliseconds()),
 	}
 	if q.Leaving { // the peer cannot ask later about subscriptions that are still unknown here
 		q.Skipped = p.skipped.list()
@@ -152,6 +158,7 @@ func (b *Bus) settle(p *peer, q *chordv1.RelayRequest, answer *chordv1.RelayResp
 	defer b.mu.Unlock()
 	defer b.news.Broadcast()
 	defer b.heed()
+	defer b.passOnVerified(p)
 	superseded := p.called != 0 && answer.GetProcess() == p.called && p.process != p.called // it has restarted since
 	if err != nil || superseded {
 		b.leaveOut(p)
@@ -177,13 +184,18 @@ func (b *Bus) settle(p *peer, q *chordv1.RelayRequest, answer *chordv1.RelayResp
 		b.resolve(p, q, answer)
 	}
 	if q.GetAsk() { // other calls must not postpone the next question, or p.around would name a dead server forever
-		p.next = time.Now().Add(greetEvery * time.Duration(max(manyProcesses, len(b.peers))) / manyProcesses)
-		p.around = answer.GetAround()
-		b.meet(p.around)
+		p.next = time.Now().Add(b.interval())
+		if b.meetsAll() {
+			p.around = answer.GetAround()
+			b.meet(p.around)
+		} else {
+			p.around = answer.GetSubscribers()
+		}
+		b.meetSubscribers(answer.GetSubscribers())
 	}
 	// If the peer has sent its subscriptions meanwhile, it relies on this server having exactly that version.
 	if p.version == 0 && answer.GetWants() != nil {
-		p.hear(answer.GetWants())
+		b.hear(p, answer.GetWants())
 	}
 	p.ask = p.ask || p.version == 0 && !q.GetUnaware() // it has restarted
 	p.answered = p.answered || q.GetAsk()
@@ -212,7 +224,8 @@ func (b *Bus) leaveOut(p *peer) {
 
 // hear takes in what the clients of a process want to hear. It reports false if that is a change to something that is
 // not known.
-func (p *peer) hear(w *chordv1.Wants) bool {
+func (b *Bus) hear(p *peer, w *chordv1.Wants) bool {
+	subscribed := p.subscribes()
 	switch {
 	case w.GetSince() == 0:
 		p.wants = wants{}
@@ -225,6 +238,9 @@ func (p *peer) hear(w *chordv1.Wants) bool {
 		if number < allNumbers {
 			p.wants.change(number)
 		}
+	}
+	if !subscribed && p.subscribes() {
+		b.passOnAnnounced(p)
 	}
 	return true
 }

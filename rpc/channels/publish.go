@@ -58,9 +58,12 @@ func (p *publishing) answered(i, receivers int) {
 // Publish waits up to one second for other servers to respond. If a server does not respond in time, the counts omit
 // that server's subscribers. Those subscribers receive the messages late or, if the server stays behind, not at all;
 // see [Listener].
-func (b *Bus) Publish(messages []*Message) (receivers []int) {
+func (b *Bus) Publish(messages []*Message) (receivers []int) { return b.publish(messages, true) }
+
+// publish is Publish for a client, or for keyspace notifications.
+func (b *Bus) publish(messages []*Message, forClient bool) (receivers []int) {
 	deadline := time.Now().Add(prompt)
-	b.enter(b.life)
+	b.enter(b.life, forClient)
 	all := &publishing{receivers: make([]int, len(messages)), over: make(chan struct{}), numbers: make([][]uint32, len(messages))}
 	for i, m := range messages {
 		all.numbers[i] = numbersOf(m)
@@ -106,7 +109,7 @@ func (b *Bus) post(all *publishing, messages []*Message) {
 		numbers := all.numbers[i]
 		b.published = b.published.with(numbers...)
 		for _, p := range b.peers {
-			unknown := p.version == 0 && !p.down // it has yet to report its subscriptions
+			unknown := (p.version == 0 || !p.answered) && !p.down // it has yet to report its subscriptions
 			if !unknown && !p.wantsAny(numbers) {
 				p.skipped = p.skipped.with(numbers...)
 				continue

@@ -17,14 +17,17 @@ import (
 // possibly for good. Between the outages, it checks that the ring neither disconnects needlessly nor keeps paying for them.
 func TestRandomFaults(t *testing.T) {
 	for seed := range uint64(testtier.Pick(10, 1000)) {
-		inCluster(t, fmt.Sprint("seed=", seed), 3+int(seed%3), func(c *cluster) {
+		inCluster(t, fmt.Sprint("seed=", seed), 3+int(seed%4), func(c *cluster) {
+			c.locked(func() { c.successors = 2 * int(seed%7/5) })
 			r := &trial{cluster: c, rand: rand.New(rand.NewPCG(seed, 0))}
 			for i := range len(c.servers) {
 				r.addrs = append(r.addrs, string(rune('a'+i)))
 			}
+			time.Sleep(pick(r, 0, 2*time.Minute)) // servers that are not new contact only some others
 			for i := 0; i < 3 && !c.t.Failed(); i++ {
 				r.outage()
 				r.calm()
+				r.rest()
 			}
 		})
 	}
@@ -152,6 +155,16 @@ func (r *trial) calm() {
 	time.Sleep(detection)
 	listeners.areConnected("1")
 	r.replace(bystander)
+}
+
+// rest may let all clients leave, after which the ring becomes silent.
+func (r *trial) rest() {
+	if r.rand.IntN(2) == 0 {
+		return
+	}
+	r.logf("all clients leave")
+	r.unsubscribeAll()
+	r.isSilent()
 }
 
 func (r *trial) shuffled() []string {

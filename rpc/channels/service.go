@@ -35,10 +35,7 @@ func (b *Bus) Relay(_ context.Context, q *chordv1.RelayRequest) (*chordv1.RelayR
 		return nil, err
 	}
 	if q.GetAsk() {
-		answer.Around = b.around()
-	}
-	if q.GetAsk() && q.GetUnaware() { // the caller is new to this server
-		answer.Around = append(answer.Around, b.presumedUp()...)
+		answer.Around = append(answer.Around, b.around()...)
 	}
 	b.reportGaps()
 	began, topics := time.Now(), make(burst)
@@ -66,7 +63,9 @@ func (b *Bus) caller(addr string) (*peer, error) {
 	if b.life.Err() != nil || addr == "" || addr == b.setup.Addr {
 		return nil, node.ErrNotReady
 	}
-	b.wake()
+	if b.peers[addr] == nil && !b.subscribing() {
+		return b.addPeer(addr), nil
+	}
 	return b.peerAt(addr), nil
 }
 
@@ -86,8 +85,13 @@ func (b *Bus) take(p *peer, q *chordv1.RelayRequest) (*chordv1.RelayResponse, er
 	defer b.heed()
 	b.identify(p, q.GetProcess(), q.GetSession())
 	p.turn, p.outdated, p.stopped = q.GetTurn(), !q.GetDivisible(), p.stopped || q.GetLeaving()
+	p.interval = time.Duration(q.GetIntervalMs()) * time.Millisecond
+	if p.legacy { // it names no servers with subscribers, so this server has to know all
+		b.listen()
+	}
+	understood := b.hear(p, q.GetWants())
 	answer := &chordv1.RelayResponse{
-		Unaware: !p.hear(q.GetWants()), Process: b.process, Session: p.session,
+		Unaware: !understood, Process: b.process, Session: p.session,
 		Skipped:   append(p.skipped.among(q.GetUnsure()), p.inherited.list()...),
 		Published: b.published.among(q.GetWants().GetChanged()),
 	}
@@ -99,8 +103,14 @@ func (b *Bus) take(p *peer, q *chordv1.RelayRequest) (*chordv1.RelayResponse, er
 	if p.down && !p.stopped { // it is there, after all
 		p.down, p.pause, p.ask = false, 0, true
 	}
-	if p.ask || len(p.unsure) > 0 {
+	if p.ask || len(p.unsure) > 0 || p.inherited != nil || b.leaving {
 		b.call(p)
+	}
+	if q.GetAsk() && q.GetUnaware() { // the caller is new to this server
+		answer.Around = b.presumedUp()
+	}
+	if q.GetAsk() && !p.subscribes() {
+		answer.Subscribers = b.subscribers()
 	}
 	if q.GetUnaware() {
 		answer.Wants = &chordv1.Wants{Until: b.version, Changed: b.wants.list()}
@@ -124,6 +134,9 @@ func (b *Bus) Subscriptions(_ context.Context, q *chordv1.SubscriptionsRequest) 
 	kind := Kind(q.GetKind())
 	if kind > Shard {
 		return nil, node.ErrInvalid
+	}
+	if addr := q.GetNewcomer(); addr != "" && addr != b.setup.Addr {
+		return b.welcome(addr), nil
 	}
 	if len(q.GetNames()) == 0 {
 		return b.listNames(q), nil
@@ -150,12 +163,14 @@ func (b *Bus) Clients(kind Kind, names [][]byte) []int {
 	return clients
 }
 
-// askOthers asks the other servers about their subscriptions. A server that does not respond has a nil answer.
+// askOthers asks the other servers that have subscribers. A server that does not respond has a nil answer.
 func (b *Bus) askOthers(q *chordv1.SubscriptionsRequest) (addrs []string, answers []*chordv1.SubscriptionsResponse) {
 	ctx, cancel := b.promptly()
 	defer cancel()
-	b.enter(ctx)
-	addrs = b.answering()
+	b.enter(ctx, true)
+	b.mu.Lock()
+	addrs = b.subscribers()
+	b.mu.Unlock()
 	answers = make([]*chordv1.SubscriptionsResponse, len(addrs))
 	var calls sync.WaitGroup
 	for i, addr := range addrs {
@@ -163,18 +178,6 @@ func (b *Bus) askOthers(q *chordv1.SubscriptionsRequest) (addrs []string, answer
 	}
 	calls.Wait()
 	return addrs, answers
-}
-
-// answering returns the addresses of the other processes that answer.
-func (b *Bus) answering() (addrs []string) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for addr, p := range b.peers {
-		if !p.down {
-			addrs = append(addrs, addr)
-		}
-	}
-	return addrs
 }
 
 // LocalCount returns the number of topics of the given kind that have a subscriber on this server.

@@ -3,6 +3,7 @@ package channels
 import (
 	"context"
 	"errors"
+	"time"
 )
 
 // errMany is the error for a subscription that would exceed maxSubscribed.
@@ -28,7 +29,7 @@ func (b *Bus) Subscribe(l Listener, topics []Topic, onSubscribed func(t Topic)) 
 	early := &backlog{full: cancel}
 	b.here.hold(l, topics, early)
 	wanted := b.want(topics)
-	b.enter(ctx)
+	b.enter(ctx, true)
 	b.announce(ctx, wanted)
 	for _, t := range b.here.confirm(l, topics, early, onSubscribed) {
 		b.unwant(t)
@@ -58,6 +59,7 @@ func (b *Bus) want(topics []Topic) (wanted []uint32) {
 			b.version++
 		}
 	}
+	b.listen()
 	b.heed()
 	return wanted
 }
@@ -89,6 +91,7 @@ func (b *Bus) announce(ctx context.Context, wanted []uint32) {
 func (b *Bus) unwant(t Topic) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.wanted = time.Now()
 	for _, n := range t.numbers() {
 		if b.times[n]--; b.times[n] == 0 {
 			delete(b.times, n)

@@ -8,7 +8,9 @@ const (
 	numbers      = 1 << 16          // for channels, and as many for the beginnings of patterns
 	eventsNumber = 2 * numbers      // for all that events of keys are told on
 	everything   = eventsNumber + 1 // stands for all topics, in announcements and in lists of skipped numbers
-	allNumbers   = everything + 1
+	// subscribingNumber is wanted by a server that has subscribers, or has had some lately. No message has it.
+	subscribingNumber = everything + 1
+	allNumbers        = subscribingNumber + 1
 )
 
 // wants says what the clients of a process want to hear: not by name, but by the numbers that channels have by their

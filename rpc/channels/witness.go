@@ -4,7 +4,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
@@ -15,7 +14,8 @@ import (
 // the message's numbers to some other servers, its witnesses, which forward them.
 //
 // A publisher cannot tell whether a partition hides servers that it has forgotten or has never met. It therefore also
-// announces each number once for anyone, and the witnesses pass that on to the servers that they meet later.
+// announces each number once for anyone, and the witnesses pass that on to the subscribers' servers that they meet
+// later.
 
 const (
 	maxWitnesses = 3
@@ -88,25 +88,41 @@ func (b *Bus) unwitnessed(all *publishing, target string) (missing []uint32) {
 			}
 		}
 	}
-	if target == anyone && len(missing) > 0 && b.published.channels() > maxAnnounced {
-		return []uint32{everything}
+	if target == anyone && len(missing) > 0 {
+		return b.forAnyone(missing)
 	}
 	return missing
 }
 
-// witnesses returns the first usable peers after this server in the order of addresses, which spreads the work.
-func (b *Bus) witnesses(all *publishing) (usable []*peer) {
-	for _, p := range b.peers {
-		if !p.down && !p.stopped && !p.legacy && !all.behind[p.addr] {
-			usable = append(usable, p)
+// forAnyone returns what this server announces for anyone, in order to cover some numbers.
+func (b *Bus) forAnyone(numbers []uint32) []uint32 {
+	if b.published.channels() > maxAnnounced {
+		return []uint32{everything}
+	}
+	return numbers
+}
+
+// witnesses returns the first usable peers for some messages, which may be nil. It prefers the nearest neighbors,
+// because those notice a crash of this server without calling it. It contacts them if they are new.
+func (b *Bus) witnesses(all *publishing) (chosen []*peer) {
+	if all == nil {
+		all = new(publishing)
+	}
+	consider := func(addrs []string) {
+		for _, addr := range addrs {
+			if len(chosen) == maxWitnesses && !all.urgent {
+				return
+			}
+			if p := b.peerAt(addr); !p.down && !p.stopped && !p.legacy && !all.behind[addr] && !slices.Contains(chosen, p) {
+				chosen = append(chosen, p)
+			}
 		}
 	}
-	if all.urgent {
-		return usable
+	consider(b.neighbors)
+	if len(chosen) < maxWitnesses || all.urgent {
+		consider(slices.Sorted(maps.Keys(b.peers)))
 	}
-	slices.SortFunc(usable, func(p, q *peer) int { return strings.Compare(p.addr, q.addr) })
-	first := max(0, slices.IndexFunc(usable, func(p *peer) bool { return p.addr > b.setup.Addr }))
-	return slices.Concat(usable[first:], usable[:first])[:min(len(usable), maxWitnesses)]
+	return chosen
 }
 
 // queueAnnouncement sends numbers to a peer, with every call until the peer acknowledges them.
@@ -133,7 +149,7 @@ func (b *Bus) acknowledgeAnnouncements(p *peer, sent []*chordv1.Announcement) {
 			delete(p.announcements, r)
 		}
 		if r.process == b.process && !p.legacy {
-			b.witnessed[r.target] = b.witnessed[r.target].with(a.GetNumbers()...)
+			b.witnessed[r.target], p.witness = b.witnessed[r.target].with(a.GetNumbers()...), true
 		}
 	}
 }
@@ -160,30 +176,45 @@ func (b *Bus) takeAnnouncement(from *peer, a *chordv1.Announcement) {
 // presumedUp returns the peers that a new server must know. The ring may have dropped a peer whose calls have not
 // failed yet, and a witness does not forward announcements for anyone to such a peer.
 func (b *Bus) presumedUp() (addrs []string) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
 	for addr, p := range b.peers {
-		if !p.down && !p.stopped && !p.legacy {
+		recent := p.subscribes() || time.Since(p.contact) < lostAfter // any other may have failed unnoticed
+		if recent && !p.down && !p.stopped && !p.legacy {
 			addrs = append(addrs, addr)
 		}
 	}
 	return addrs
 }
 
-// passOnAnnounced tells a peer that is new, or was forgotten, what this server has witnessed. The numbers of publishers
-// that seem to have ended count as skipped, so that they affect only the subscribers that this server did not know of.
+// passOnAnnounced tells a peer that has begun to subscribe, or was forgotten, what this server has witnessed. The numbers
+// of publishers that may have ended long ago count as skipped, so that they affect only the subscribers that this server
+// did not know of.
 func (b *Bus) passOnAnnounced(to *peer) {
-	clear(to.announcements) // they were for its earlier process
 	to.inherited = b.orphaned.clone()
 	for _, p := range b.peers {
 		switch {
-		case p == to:
-		case p.down || p.stopped:
+		case p == to || p.announced == nil:
+		case p.lost || p.stopped:
 			to.inherited = to.inherited.with(p.announced.list()...)
+		case !p.down && time.Since(p.contact) > lostAfter: // it may have restarted without the ring noticing
+			to.inherited = to.inherited.with(p.announced.list()...)
+			p.awaitedBy, p.ask = append(p.awaitedBy, to), true
+			b.call(p)
 		default:
-			b.queueAnnouncement(to, route{p.addr, p.process, to.addr}, p.announced.list())
+			b.passOn(p, to)
 		}
 	}
+}
+
+// passOnVerified completes passOnAnnounced after a call to a publisher.
+func (b *Bus) passOnVerified(publisher *peer) {
+	for _, to := range publisher.awaitedBy {
+		b.passOn(publisher, to)
+	}
+	publisher.awaitedBy = nil
+}
+
+func (b *Bus) passOn(publisher, to *peer) {
+	b.queueAnnouncement(to, route{publisher.addr, publisher.process, to.addr}, publisher.announced.list())
 }
 
 // orphan keeps the announcements of a process that has restarted or is being forgotten.
@@ -202,6 +233,7 @@ func (b *Bus) noteAnnounced(p *peer, process uint64, numbers []uint32) {
 	if slices.Contains(numbers, everything) {
 		b.noteUnlimited(p, process)
 	}
+	p.lost = p.lost && p.down // otherwise the call below decides
 	same := p.process == process
 	if same {
 		p.published, p.recheck = p.published.with(numbers...), time.Now().Add(lostAfter)

@@ -43,7 +43,8 @@ type RelayRequest struct {
 	// callee disconnects the subscribers of those that it is unsure of.
 	Skipped       []uint32        `protobuf:"varint,12,rep,packed,name=skipped,proto3" json:"skipped,omitempty"`
 	Announcements []*Announcement `protobuf:"bytes,13,rep,name=announcements,proto3" json:"announcements,omitempty"`
-	Leaving       bool            `protobuf:"varint,14,opt,name=leaving,proto3" json:"leaving,omitempty"` // the caller is stopping, and has delivered or reported all of its messages
+	Leaving       bool            `protobuf:"varint,14,opt,name=leaving,proto3" json:"leaving,omitempty"`                         // the caller is stopping, and has delivered or reported all of its messages
+	IntervalMs    uint32          `protobuf:"varint,15,opt,name=interval_ms,json=intervalMs,proto3" json:"interval_ms,omitempty"` // how often the caller calls as long as it has subscribers
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -176,16 +177,25 @@ func (x *RelayRequest) GetLeaving() bool {
 	return false
 }
 
+func (x *RelayRequest) GetIntervalMs() uint32 {
+	if x != nil {
+		return x.IntervalMs
+	}
+	return 0
+}
+
 type RelayResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Unaware       bool                   `protobuf:"varint,1,opt,name=unaware,proto3" json:"unaware,omitempty"`            // the request's wants was a delta from a version that the callee does not have
-	Wants         *Wants                 `protobuf:"bytes,2,opt,name=wants,proto3" json:"wants,omitempty"`                 // the callee's complete subscriptions, if requested
-	Around        []string               `protobuf:"bytes,3,rep,name=around,proto3" json:"around,omitempty"`               // addresses of the callee's neighbors, if requested
-	Receivers     []uint32               `protobuf:"varint,4,rep,packed,name=receivers,proto3" json:"receivers,omitempty"` // number of receivers of each publication
-	Process       uint64                 `protobuf:"fixed64,5,opt,name=process,proto3" json:"process,omitempty"`           // the callee's, as in RelayRequest; 0 from older servers
-	Session       uint64                 `protobuf:"varint,6,opt,name=session,proto3" json:"session,omitempty"`            // the callee's, as in RelayRequest
-	Skipped       []uint32               `protobuf:"varint,7,rep,packed,name=skipped,proto3" json:"skipped,omitempty"`     // as in RelayRequest, but only among the request's unsure numbers
-	Published     []uint32               `protobuf:"varint,8,rep,packed,name=published,proto3" json:"published,omitempty"` // those of the changed numbers in the request's wants on which the callee has published
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Unaware   bool                   `protobuf:"varint,1,opt,name=unaware,proto3" json:"unaware,omitempty"`            // the request's wants was a delta from a version that the callee does not have
+	Wants     *Wants                 `protobuf:"bytes,2,opt,name=wants,proto3" json:"wants,omitempty"`                 // the callee's complete subscriptions, if requested
+	Around    []string               `protobuf:"bytes,3,rep,name=around,proto3" json:"around,omitempty"`               // addresses of the callee's neighbors, if requested
+	Receivers []uint32               `protobuf:"varint,4,rep,packed,name=receivers,proto3" json:"receivers,omitempty"` // number of receivers of each publication
+	Process   uint64                 `protobuf:"fixed64,5,opt,name=process,proto3" json:"process,omitempty"`           // the callee's, as in RelayRequest; 0 from older servers
+	Session   uint64                 `protobuf:"varint,6,opt,name=session,proto3" json:"session,omitempty"`            // the callee's, as in RelayRequest
+	Skipped   []uint32               `protobuf:"varint,7,rep,packed,name=skipped,proto3" json:"skipped,omitempty"`     // as in RelayRequest, but only among the request's unsure numbers
+	Published []uint32               `protobuf:"varint,8,rep,packed,name=published,proto3" json:"published,omitempty"` // those of the changed numbers in the request's wants on which the callee has published
+	// With around: the addresses of other servers that have subscribers. Omitted if the caller has subscribers itself.
+	Subscribers   []string `protobuf:"bytes,9,rep,name=subscribers,proto3" json:"subscribers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -272,6 +282,13 @@ func (x *RelayResponse) GetSkipped() []uint32 {
 func (x *RelayResponse) GetPublished() []uint32 {
 	if x != nil {
 		return x.Published
+	}
+	return nil
+}
+
+func (x *RelayResponse) GetSubscribers() []string {
+	if x != nil {
+		return x.Subscribers
 	}
 	return nil
 }
@@ -480,11 +497,12 @@ func (x *Publication) GetAudience() uint32 {
 
 type SubscriptionsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Kind          uint32                 `protobuf:"varint,1,opt,name=kind,proto3" json:"kind,omitempty"`      // 0 channels, 1 patterns, 2 shard channels
-	Pattern       []byte                 `protobuf:"bytes,2,opt,name=pattern,proto3" json:"pattern,omitempty"` // selects the names to list; empty matches all
-	Names         [][]byte               `protobuf:"bytes,3,rep,name=names,proto3" json:"names,omitempty"`     // if not empty, only these names are counted
-	Parts         uint32                 `protobuf:"varint,4,opt,name=parts,proto3" json:"parts,omitempty"`    // if not 0, the server divides the names into this many parts, and lists only one
-	Part          uint32                 `protobuf:"varint,5,opt,name=part,proto3" json:"part,omitempty"`      // from 0 to parts - 1
+	Kind          uint32                 `protobuf:"varint,1,opt,name=kind,proto3" json:"kind,omitempty"`        // 0 channels, 1 patterns, 2 shard channels
+	Pattern       []byte                 `protobuf:"bytes,2,opt,name=pattern,proto3" json:"pattern,omitempty"`   // selects the names to list; empty matches all
+	Names         [][]byte               `protobuf:"bytes,3,rep,name=names,proto3" json:"names,omitempty"`       // if not empty, only these names are counted
+	Parts         uint32                 `protobuf:"varint,4,opt,name=parts,proto3" json:"parts,omitempty"`      // if not 0, the server divides the names into this many parts, and lists only one
+	Part          uint32                 `protobuf:"varint,5,opt,name=part,proto3" json:"part,omitempty"`        // from 0 to parts - 1
+	Newcomer      string                 `protobuf:"bytes,6,opt,name=newcomer,proto3" json:"newcomer,omitempty"` // the caller's address, if it has just joined the ring and requests only the list of subscribers
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -554,12 +572,20 @@ func (x *SubscriptionsRequest) GetPart() uint32 {
 	return 0
 }
 
+func (x *SubscriptionsRequest) GetNewcomer() string {
+	if x != nil {
+		return x.Newcomer
+	}
+	return ""
+}
+
 type SubscriptionsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Names         [][]byte               `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"`
 	Clients       []uint32               `protobuf:"varint,2,rep,packed,name=clients,proto3" json:"clients,omitempty"` // number of subscribers for each name
 	More          bool                   `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`              // the list was truncated to fit in the response
 	Parts         uint32                 `protobuf:"varint,4,opt,name=parts,proto3" json:"parts,omitempty"`            // with more: the number of parts to ask for; 0 if the server cannot list its names in parts
+	Subscribers   []string               `protobuf:"bytes,5,rep,name=subscribers,proto3" json:"subscribers,omitempty"` // for a newcomer: the addresses of the servers that have subscribers
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -622,11 +648,18 @@ func (x *SubscriptionsResponse) GetParts() uint32 {
 	return 0
 }
 
+func (x *SubscriptionsResponse) GetSubscribers() []string {
+	if x != nil {
+		return x.Subscribers
+	}
+	return nil
+}
+
 var File_chord_v1_channels_proto protoreflect.FileDescriptor
 
 const file_chord_v1_channels_proto_rawDesc = "" +
 	"\n" +
-	"\x17chord/v1/channels.proto\x12\bchord.v1\"\xb8\x03\n" +
+	"\x17chord/v1/channels.proto\x12\bchord.v1\"\xd9\x03\n" +
 	"\fRelayRequest\x12\x12\n" +
 	"\x04addr\x18\x01 \x01(\tR\x04addr\x12\x18\n" +
 	"\aprocess\x18\x02 \x01(\x06R\aprocess\x12\x12\n" +
@@ -642,7 +675,9 @@ const file_chord_v1_channels_proto_rawDesc = "" +
 	"\x06unsure\x18\v \x03(\rR\x06unsure\x12\x18\n" +
 	"\askipped\x18\f \x03(\rR\askipped\x12<\n" +
 	"\rannouncements\x18\r \x03(\v2\x16.chord.v1.AnnouncementR\rannouncements\x12\x18\n" +
-	"\aleaving\x18\x0e \x01(\bR\aleaving\"\xf2\x01\n" +
+	"\aleaving\x18\x0e \x01(\bR\aleaving\x12\x1f\n" +
+	"\vinterval_ms\x18\x0f \x01(\rR\n" +
+	"intervalMs\"\x94\x02\n" +
 	"\rRelayResponse\x12\x18\n" +
 	"\aunaware\x18\x01 \x01(\bR\aunaware\x12%\n" +
 	"\x05wants\x18\x02 \x01(\v2\x0f.chord.v1.WantsR\x05wants\x12\x16\n" +
@@ -651,7 +686,8 @@ const file_chord_v1_channels_proto_rawDesc = "" +
 	"\aprocess\x18\x05 \x01(\x06R\aprocess\x12\x18\n" +
 	"\asession\x18\x06 \x01(\x04R\asession\x12\x18\n" +
 	"\askipped\x18\a \x03(\rR\askipped\x12\x1c\n" +
-	"\tpublished\x18\b \x03(\rR\tpublished\"x\n" +
+	"\tpublished\x18\b \x03(\rR\tpublished\x12 \n" +
+	"\vsubscribers\x18\t \x03(\tR\vsubscribers\"x\n" +
 	"\fAnnouncement\x12\x1c\n" +
 	"\tpublisher\x18\x01 \x01(\tR\tpublisher\x12\x18\n" +
 	"\aprocess\x18\x02 \x01(\x06R\aprocess\x12\x16\n" +
@@ -665,18 +701,20 @@ const file_chord_v1_channels_proto_rawDesc = "" +
 	"\achannel\x18\x01 \x01(\fR\achannel\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\fR\amessage\x12\x14\n" +
 	"\x05shard\x18\x03 \x01(\bR\x05shard\x12\x1a\n" +
-	"\baudience\x18\x04 \x01(\rR\baudience\"\x84\x01\n" +
+	"\baudience\x18\x04 \x01(\rR\baudience\"\xa0\x01\n" +
 	"\x14SubscriptionsRequest\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\rR\x04kind\x12\x18\n" +
 	"\apattern\x18\x02 \x01(\fR\apattern\x12\x14\n" +
 	"\x05names\x18\x03 \x03(\fR\x05names\x12\x14\n" +
 	"\x05parts\x18\x04 \x01(\rR\x05parts\x12\x12\n" +
-	"\x04part\x18\x05 \x01(\rR\x04part\"q\n" +
+	"\x04part\x18\x05 \x01(\rR\x04part\x12\x1a\n" +
+	"\bnewcomer\x18\x06 \x01(\tR\bnewcomer\"\x93\x01\n" +
 	"\x15SubscriptionsResponse\x12\x14\n" +
 	"\x05names\x18\x01 \x03(\fR\x05names\x12\x18\n" +
 	"\aclients\x18\x02 \x03(\rR\aclients\x12\x12\n" +
 	"\x04more\x18\x03 \x01(\bR\x04more\x12\x14\n" +
-	"\x05parts\x18\x04 \x01(\rR\x05parts2\x9c\x01\n" +
+	"\x05parts\x18\x04 \x01(\rR\x05parts\x12 \n" +
+	"\vsubscribers\x18\x05 \x03(\tR\vsubscribers2\x9c\x01\n" +
 	"\x0eChannelService\x128\n" +
 	"\x05Relay\x12\x16.chord.v1.RelayRequest\x1a\x17.chord.v1.RelayResponse\x12P\n" +
 	"\rSubscriptions\x12\x1e.chord.v1.SubscriptionsRequest\x1a\x1f.chord.v1.SubscriptionsResponseB1Z/github.com/chordkv/chord/proto/chord/v1;chordv1b\x06proto3"
