@@ -3,6 +3,7 @@ package resp
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 
@@ -102,15 +103,16 @@ func (s *session) countByListing(ctx context.Context) (int64, error) {
 
 // sizes caches the sizes of the databases. Only one count runs at a time, however many clients send INFO.
 type sizes struct {
-	mu       sync.Mutex
-	at       time.Time
-	last     census.Sizes
-	counting chan struct{} // closed when the current count ends; nil if none is running
-	next     chan struct{} // the same for the count after that one; nil if no client waits for it
+	mu        sync.Mutex
+	began, at time.Time // when the last count began and ended; zero before the first
+	last      census.Sizes
+	counting  chan struct{} // closed when the current count ends; nil if none is running
+	next      chan struct{} // the same for the count after that one; nil if no client waits for it
 }
 
-// recent returns the cached sizes. If they are stale, it starts a new count and waits briefly for it.
-func (z *sizes) recent(d *Door) census.Sizes {
+// recent returns the cached sizes, and when their count began. If they are stale, it starts a new count and waits
+// briefly for it.
+func (z *sizes) recent(d *Door) (last census.Sizes, began time.Time) {
 	z.mu.Lock()
 	var counting chan struct{}
 	if time.Since(z.at) > sizesLast {
@@ -129,7 +131,7 @@ func (z *sizes) recent(d *Door) census.Sizes {
 	}
 	z.mu.Lock()
 	defer z.mu.Unlock()
-	return z.last
+	return z.last, z.began
 }
 
 // refresh waits for a count that begins after the call, and therefore reflects the client's earlier writes.
@@ -157,13 +159,30 @@ func (z *sizes) startNext(d *Door) {
 	}
 }
 
-// databaseSizes returns the cached sizes of the databases that the client's port covers, by the client's numbers.
-func (s *session) databaseSizes() []census.Size {
-	all := s.door.sizes.recent(s.door)
-	return all[s.firstDB():][:s.databases()]
+// infoKeyspace describes the databases that the client's port covers. Only an old or missing count adds a field that
+// Redis lacks, so that clients normally find nothing but databases in the section.
+func infoKeyspace(_ context.Context, s *session) (lines [][2]any) {
+	if !s.seesKeyspace() {
+		return nil
+	}
+	all, began := s.door.sizes.recent(s.door)
+	for db, n := range all[s.firstDB():][:s.databases()] {
+		if n.Keys > 0 && s.visitor.Lists(s.firstDB()+db) {
+			lines = append(lines, [2]any{fmt.Sprintf("db%d", db), fmt.Sprintf("keys=%d,expires=%d,avg_ttl=0", n.Keys, n.Expiring)})
+		}
+	}
+	const field = "chord_stale_count_ms"
+	if began.IsZero() {
+		return append(lines, [2]any{field, -1})
+	}
+	if age := time.Since(began); age >= currentWait {
+		return append(lines, [2]any{field, age.Milliseconds()})
+	}
+	return lines
 }
 
 func (z *sizes) count(d *Door) {
+	began := time.Now()
 	ctx, cancel := context.WithTimeout(door.Own(context.Background()), scanTimeout)
 	defer cancel()
 	all, err := d.keys.Internal(contract.InModule{}).CountKeys(ctx, []ring.Arc{ring.FullArc()}, census.AllDatabases)
@@ -176,7 +195,7 @@ func (z *sizes) count(d *Door) {
 	z.mu.Lock()
 	defer z.mu.Unlock()
 	if err == nil {
-		z.at, z.last = time.Now(), all
+		z.began, z.at, z.last = began, time.Now(), all
 	}
 	close(z.counting)
 	z.startNext(d)

@@ -74,6 +74,25 @@ func TestSizesDuringAFailover(t *testing.T) {
 	})
 }
 
+func TestInfoMarksAnOldCount(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		servers := startRing(t, 3)
+		c := firstDoor(t, servers, Config{}).talk(t)
+		c.ask("set", "k", "v")
+		if got := c.ask("info", "keyspace"); !strings.Contains(got, "db0:keys=1,") || strings.Contains(got, "stale") {
+			t.Errorf("got %q, want a current count", got)
+		}
+		servers[1].Stop()
+		servers[2].Stop()
+		c.wantInReply("info keyspace", "db0:keys=1,expires=0,avg_ttl=0")
+		if got := c.ask("info"); !strings.Contains(got, "chord_stale_count_ms:2") {
+			t.Errorf("got %q, want the age of the count", got)
+		}
+		c = firstDoor(t, servers, Config{}).talk(t)
+		c.wantInReply("info keyspace", "chord_stale_count_ms:-1")
+	})
+}
+
 func TestSmallDatabaseDoesNotReadALargeOne(t *testing.T) {
 	testtier.FullOnly(t)
 	for _, large := range []int{0, 16} {

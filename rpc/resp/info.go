@@ -60,18 +60,7 @@ var sections = []section{
 		}
 		return [][2]any{{"cluster_enabled", 1}}
 	}},
-	{"Keyspace", func(_ context.Context, s *session) [][2]any {
-		var lines [][2]any
-		if !s.seesKeyspace() {
-			return nil
-		}
-		for db, n := range s.databaseSizes() {
-			if n.Keys > 0 && s.visitor.Lists(s.firstDB()+db) {
-				lines = append(lines, [2]any{fmt.Sprintf("db%d", db), fmt.Sprintf("keys=%d,expires=%d,avg_ttl=0", n.Keys, n.Expiring)})
-			}
-		}
-		return lines
-	}},
+	{"Keyspace", infoKeyspace},
 }
 
 func info(ctx context.Context, s *session, args [][]byte) {

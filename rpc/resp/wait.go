@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"math"
+	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/contract/census"
@@ -94,13 +97,20 @@ func (s *session) askOwners(ctx context.Context, want int) error {
 		return nil
 	}
 	fewest, complete := math.MaxUint8-1, true
+	var mu sync.Mutex
+	queries, ctx := errgroup.WithContext(ctx)
 	for origin, arcs := range w.arcs(s.door.cfg.Ring.Placement()) {
-		query := census.ReplicaQuery{Want: min(want, fewest), Age: time.Since(time.UnixMilli(w.since)), Origin: origin}
-		n, err := s.door.keys.Internal(contract.InModule{}).CountReplicas(ctx, arcs, query)
-		if err != nil {
+		query := census.ReplicaQuery{Want: min(want, math.MaxUint8-1), Age: time.Since(time.UnixMilli(w.since)), Origin: origin}
+		queries.Go(func() error {
+			n, err := s.door.keys.Internal(contract.InModule{}).CountReplicas(ctx, arcs, query)
+			mu.Lock()
+			defer mu.Unlock()
+			fewest, complete = min(fewest, n.Replicas), complete && n.Complete
 			return err
-		}
-		fewest, complete = min(fewest, n.Replicas), complete && n.Complete
+		})
+	}
+	if err := queries.Wait(); err != nil {
+		return err
 	}
 	s.acks = max(s.acks, contract.FewestAcks(fewest+1))
 	if complete {

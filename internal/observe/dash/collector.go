@@ -12,15 +12,16 @@ import (
 )
 
 const (
-	// askEvery is between two questions to other processes, whatever their number: a page that somebody looks at costs the
-	// ring 20 small calls a second.
-	askEvery = 50 * time.Millisecond
+	// askEvery is the time between two RPCs for every serversPerAsk servers. An open page thus costs a small ring 20 RPCs
+	// per second, and its data is about 5 s old in a large one.
+	askEvery      = 50 * time.Millisecond
+	serversPerAsk = 100
 	// askAgain is how soon the same process is asked again.
 	askAgain = time.Second
 	// askTimeout is how long an answer may take.
 	askTimeout = 2 * time.Second
 	// firstRound is how many are asked at once when somebody begins to look, so that there is something to see.
-	firstRound = 20
+	firstRound = 64
 	// lookAgain is how long the collector goes on when nobody looks.
 	lookAgain = 30 * time.Second
 	// walkEvery is between two walks round a ring without gossip, and walkSoon if it has changed.
@@ -103,7 +104,9 @@ func (c *collector) run() {
 		}
 		c.refresh()
 		c.walk()
-		c.askNext(&c.tasks)
+		for range 1 + (len(c.seen)-1)/serversPerAsk {
+			c.askNext(&c.tasks)
+		}
 		c.judge()
 		c.mu.Unlock()
 	}

@@ -52,7 +52,7 @@ func (n *Node) FixFinger(ctx context.Context) time.Duration {
 // already names the candidates, and gossip measures their round-trip times.
 func (n *Node) findFinger(ctx context.Context, start ring.ID) (ring.Ref, error) {
 	if n.trustsRoster() {
-		if owner, ok := n.overlay.presumedView(start); ok && !n.overlay.Suspected(owner.Self) {
+		if owner, ok := n.overlay.PresumedView(start); ok && !n.overlay.Suspected(owner.Self) {
 			return n.fastest(n.candidates(owner)), nil
 		}
 	}
@@ -69,7 +69,7 @@ func (n *Node) trustsRoster() bool {
 	if n.overlay.Config.PlainMaintenance || n.overlay.Rules != nil {
 		return false
 	}
-	presumed, ok := n.overlay.presumedView(n.Self.ID)
+	presumed, ok := n.overlay.PresumedView(n.Self.ID)
 	return ok && slices.Equal(presumed.Succs, n.Snap.Load().View.Succs)
 }
 

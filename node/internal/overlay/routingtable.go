@@ -92,15 +92,15 @@ func (r *Roster) from(at, direction, n int) []ring.Ref {
 // Presumed returns the virtual nodes whose servers store the keys at id according to gossip, starting with the owner.
 // It returns nil if this server knows that its list of virtual nodes is incomplete.
 func (o *Overlay) Presumed(id ring.ID) (group []ring.Ref) {
-	owner, ok := o.presumedView(id)
+	owner, ok := o.PresumedView(id)
 	if !ok {
 		return nil
 	}
 	return owner.Group(o.Config.Replicas)
 }
 
-// presumedView returns the owner of id and its successor list according to gossip. ok is false if Presumed returns nil.
-func (o *Overlay) presumedView(id ring.ID) (owner ring.View, ok bool) {
+// PresumedView returns the owner of id and its successor list according to gossip. ok is false if Presumed returns nil.
+func (o *Overlay) PresumedView(id ring.ID) (owner ring.View, ok bool) {
 	most := 1 + o.Config.Successors
 	nodes := o.Contacts.Consult(func(r *Roster, id ring.ID) []ring.Ref { return r.Following(id, most) }, id)
 	if len(nodes) == 0 {

@@ -4,6 +4,9 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
 
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
@@ -18,54 +21,37 @@ import (
 //
 // In an encrypted ring, only a server may call CountRecords.
 func (c *Client) CountRecords(ctx context.Context, arcs []ring.Arc) ([]int64, error) {
-	type piece struct {
-		ring.Arc
-		of int // index in arcs
-	}
-	byServer := make(map[string][]piece)
-	var owner ring.View
-	for i, arc := range arcs {
-		// Bound: each iteration advances to the next owner, and the ring has a finite number of virtual nodes.
-		for rest, done := arc, false; !done; rest.After = owner.Self.ID {
-			if owner.Self.IsZero() || !owner.Arc().Contains(rest.After.Next()) {
-				trace, err := c.Lookup(ctx, rest.After.Next(), nil)
-				if err != nil {
-					return nil, err
-				}
-				owner = trace.Owner
-			}
-			p := piece{rest, i}
-			done = !ring.Between(rest.After, owner.Self.ID, rest.Through)
-			if !done {
-				p.Through = owner.Self.ID
-			}
-			byServer[owner.Self.Addr] = append(byServer[owner.Self.Addr], p)
-		}
+	owners, err := c.byOwner(ctx, arcs, false)
+	if err != nil {
+		return nil, err
 	}
 	counts := make([]int64, len(arcs))
-	for addr, all := range byServer {
+	calls, ctx := errgroup.WithContext(ctx)
+	calls.SetLimit(fanOut)
+	for addr, all := range owners {
 		for pieces := range slices.Chunk(all, wire.MaxArcs) {
-			asked := make([]ring.Arc, len(pieces))
-			for i, p := range pieces {
-				asked[i] = p.Arc
-			}
-			err := c.withServer(ctx, addr, func(ctx context.Context, s *server) error {
-				m, err := link.Invoke(ctx, addr, chordv1.NewReplicaServiceClient(s.conn).Digest, &chordv1.DigestRequest{Arcs: wire.ArcsToProto(asked)})
-				if err != nil {
-					return err
-				}
-				if len(m.GetSummaries()) != len(asked) {
-					return wire.Malformed(addr, wire.BadField("summaries", "the list has %d entries, but should have %d", len(m.GetSummaries()), len(asked)))
-				}
-				for i, sum := range wire.SummariesFromProto(m.GetSummaries()) {
-					counts[pieces[i].of] += int64(sum.Count)
-				}
-				return nil
+			calls.Go(func() error {
+				return c.withServer(ctx, addr, func(ctx context.Context, s *server) error { return addRecords(ctx, s, pieces, counts) })
 			})
-			if err != nil {
-				return nil, fmt.Errorf("count records: %w", err)
-			}
 		}
 	}
+	if err := calls.Wait(); err != nil {
+		return nil, fmt.Errorf("count records: %w", err)
+	}
 	return counts, nil
+}
+
+// addRecords atomically adds a server's number of records in each piece to the count of the piece's key range.
+func addRecords(ctx context.Context, s *server, pieces []piece, counts []int64) error {
+	m, err := link.Invoke(ctx, s.addr, chordv1.NewReplicaServiceClient(s.conn).Digest, &chordv1.DigestRequest{Arcs: wire.ArcsToProto(arcsOf(pieces))})
+	if err != nil {
+		return err
+	}
+	if len(m.GetSummaries()) != len(pieces) {
+		return wire.Malformed(s.addr, wire.BadField("summaries", "the list has %d entries, but should have %d", len(m.GetSummaries()), len(pieces)))
+	}
+	for i, sum := range wire.SummariesFromProto(m.GetSummaries()) {
+		atomic.AddInt64(&counts[pieces[i].of], int64(sum.Count))
+	}
+	return nil
 }

@@ -1,13 +1,16 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math"
 	"slices"
+	"sync"
 	"time"
 
+	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -71,20 +74,22 @@ type newCount func(left time.Duration) *chordv1.CountKeysRequest
 // addCount adds the response of the server at addr to a result. If it fails, it has added nothing.
 type addCount func(addr string, m *chordv1.CountKeysResponse) error
 
-// countAtOwners sends requests until the responses cover the key ranges.
+// countAtOwners sends requests until the responses cover the key ranges. It never calls newRequest and add concurrently.
 func (c *Client) countAtOwners(ctx context.Context, arcs []ring.Arc, newRequest newCount, add addCount) error {
+	n := &count{newRequest: newRequest, add: add}
 	// Bound: each iteration either removes a part of the key ranges or pauses, and ctx limits the pauses.
 	for retries := 0; len(arcs) > 0; {
 		if _, err := c.Hello(ctx); err == nil && c.listsOffline(ctx, arcs[0]) { // the counts lack the offline writes
 			return census.ErrUncounted
 		}
-		counted, err := c.countAtOwner(ctx, arcs[:min(len(arcs), wire.MaxArcs)], newRequest, add)
+		rest, err := c.countOnce(ctx, arcs, n)
+		arcs = rest
 		switch {
-		case err == nil && len(counted) == 0, errors.Is(err, access.ErrDenied): // see deniedPause
-			return census.ErrUncounted
 		case err == nil:
-			arcs, retries = withoutArcs(arcs, counted), 0
+			retries = 0
 			continue
+		case errors.Is(err, census.ErrUncounted), errors.Is(err, access.ErrDenied): // see deniedPause
+			return census.ErrUncounted
 		case permanent(err):
 			return fmt.Errorf("count keys: %w", err)
 		}
@@ -96,25 +101,61 @@ func (c *Client) countAtOwners(ctx context.Context, arcs []ring.Arc, newRequest 
 	return nil
 }
 
+// count is the state that the RPCs of one countAtOwners share.
+type count struct {
+	mu         sync.Mutex
+	newRequest newCount
+	add        addCount
+	repeated   bool // a first attempt has left some key ranges
+}
+
+// countOnce asks the owners of the key ranges concurrently, and returns what they have not counted. No two requests
+// overlap, so no key is counted twice, even if it gets another owner meanwhile.
+func (c *Client) countOnce(ctx context.Context, arcs []ring.Arc, n *count) (rest []ring.Arc, failure error) {
+	owners, err := c.byOwner(ctx, arcs, !n.repeated)
+	n.repeated = true
+	if err != nil {
+		return arcs, err
+	}
+	calls, ctx := errgroup.WithContext(ctx)
+	calls.SetLimit(fanOut)
+	for addr, pieces := range owners {
+		for asked := range slices.Chunk(arcsOf(pieces), wire.MaxArcs) {
+			calls.Go(func() error {
+				counted, err := c.countAtOwner(ctx, addr, asked, n)
+				if err == nil && len(counted) == 0 {
+					return census.ErrUncounted
+				}
+				if err != nil && (errors.Is(err, access.ErrDenied) || permanent(err)) {
+					return err
+				}
+				n.mu.Lock()
+				defer n.mu.Unlock()
+				rest, failure = append(rest, withoutArcs(asked, counted)...), cmp.Or(failure, err)
+				return nil
+			})
+		}
+	}
+	fatal := calls.Wait()
+	return rest, cmp.Or(fatal, failure)
+}
+
 // maxCountRedirects limits the redirects of one attempt, because servers can briefly name each other as the owner.
 const maxCountRedirects = 3
 
-// countAtOwner sends a request to the owner of the start of the first key range.
-func (c *Client) countAtOwner(ctx context.Context, arcs []ring.Arc, newRequest newCount, add addCount) (counted []ring.Arc, err error) {
-	trace, err := c.Lookup(ctx, arcs[0].After.Next(), nil)
-	if err != nil {
-		return nil, err
-	}
-	addr := trace.Owner.Self.Addr
+// countAtOwner sends a request to the server at addr, or to the one that it names as the owner of the first key range.
+func (c *Client) countAtOwner(ctx context.Context, addr string, arcs []ring.Arc, n *count) (counted []ring.Arc, err error) {
 	for range 1 + maxCountRedirects {
 		if s := c.servers.get(addr); s != nil && s.deniesCounts() {
 			return nil, access.ErrDenied
 		}
 		err = c.withServer(ctx, addr, func(ctx context.Context, s *server) (err error) {
 			deadline, _ := ctx.Deadline() // withServer has set one
-			request := newRequest(time.Until(deadline))
+			n.mu.Lock()
+			request := n.newRequest(time.Until(deadline))
+			n.mu.Unlock()
 			request.Arcs = wire.ArcsToProto(arcs)
-			counted, err = askCount(ctx, s, request, add)
+			counted, err = askCount(ctx, s, request, n)
 			return err
 		})
 		var redirect *node.NotOwnerError
@@ -136,7 +177,7 @@ func (s *server) deniesCounts() bool {
 	return at != nil && time.Since(*at) < deniedPause
 }
 
-func askCount(ctx context.Context, s *server, request *chordv1.CountKeysRequest, add addCount) (counted []ring.Arc, err error) {
+func askCount(ctx context.Context, s *server, request *chordv1.CountKeysRequest, n *count) (counted []ring.Arc, err error) {
 	call := func(ctx context.Context, request *chordv1.CountKeysRequest, opts ...grpc.CallOption) (*chordv1.CountKeysResponse, error) {
 		m, err := chordv1.NewCountServiceClient(s.conn).CountKeys(ctx, request, opts...)
 		if status.Code(err) == codes.Unimplemented { // a server of an earlier release must not be reported as unreachable
@@ -159,7 +200,9 @@ func askCount(ctx context.Context, s *server, request *chordv1.CountKeysRequest,
 		}
 		counted = append(counted, arc)
 	}
-	if err := add(s.addr, m); errors.Is(err, census.ErrUncounted) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if err := n.add(s.addr, m); errors.Is(err, census.ErrUncounted) {
 		return nil, nil // as if the server had said so, because it has not failed
 	} else if err != nil {
 		return nil, err

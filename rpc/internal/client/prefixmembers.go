@@ -146,6 +146,9 @@ func (m *members) note(n memberEvent) (named []string) {
 // prune drops the servers whose streams have failed and that no streaming server names as a neighbor. If no server is
 // streaming, prune keeps all of them, because the client itself may be disconnected.
 func (m *members) prune() {
+	if _, _, why := m.counts(); why == nil { // reading all lists after each message would be quadratic
+		return
+	}
 	named, up := make(map[string]bool), 0
 	for _, s := range m.byAddr {
 		if s.up {

@@ -18,10 +18,8 @@ type Member struct {
 	Err  error         // why the node did not respond
 }
 
-const (
-	ringWalkers    = 16      // concurrent RPCs of Client.Ring
-	maxRingMembers = 1 << 20 // Client.Ring gives up after this many virtual nodes
-)
+// maxRingMembers is the number of virtual nodes after which Client.Ring gives up.
+const maxRingMembers = 1 << 20
 
 // Ring lists the virtual nodes of the ring, sorted clockwise from the lowest ID. It reads the neighbors of one node,
 // then the neighbors of those nodes, and so on, until it has contacted every node once. A node that does not respond is
@@ -39,7 +37,7 @@ func (c *Client) Ring(ctx context.Context, progress func(asked, known int)) ([]M
 		known   = make(map[ring.Ref]bool)
 		queue   []ring.Ref
 		members []Member
-		answers = make(chan Member, ringWalkers)
+		answers = make(chan Member, fanOut)
 		pending int
 	)
 	add := func(refs ...ring.Ref) {
@@ -52,7 +50,7 @@ func (c *Client) Ring(ctx context.Context, progress func(asked, known int)) ([]M
 	}
 	add(hello.Nodes...)
 	for len(queue) > 0 || pending > 0 {
-		for ; len(queue) > 0 && pending < ringWalkers; pending++ {
+		for ; len(queue) > 0 && pending < fanOut; pending++ {
 			n := queue[0]
 			queue = queue[1:]
 			go func() {
