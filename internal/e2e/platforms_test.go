@@ -130,7 +130,7 @@ func TestPlatformsSimulateAlike(t *testing.T) {
 	want := make(map[string]string) // by scenario, from the first platform
 	for _, p := range targets(t) {
 		t.Run(p.name, func(t *testing.T) {
-			for _, scenario := range [][]string{{"first", "--nodes", "30"}, {"commands"}} {
+			for _, scenario := range [][]string{{"first", "--nodes", "30"}, {"commands"}, {"stable-core"}} { // the last has log-normal sessions
 				out := p.must(t, "chordsim", append([]string{"run", "-o", "json"}, scenario...)...)
 				var got struct{ Checksum string }
 				if err := json.Unmarshal([]byte(out), &got); err != nil || got.Checksum == "" {
