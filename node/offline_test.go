@@ -76,7 +76,7 @@ func (c slowCopy) Read(at ring.ID, key []byte) (node.Record, error) {
 func (c *cluster) laptopOn(p *process, archive *setaside.Archive) *laptop {
 	if archive == nil {
 		m := setaside.InMemory(func() node.Store { return store.NewMemory() })
-		archive, _ = setaside.Open(setaside.Media{Unmerged: m, Pending: m, Conflicts: m, Offline: m})
+		archive, _ = setaside.Open(setaside.Media{Unmerged: m, Pending: m, Conflicts: m, Offline: m, Replaced: m})
 	}
 	l := &laptop{c: c, archive: archive}
 	replayer := setaside.NewReplayer(archive, setaside.Server{Ring: blockRefuser{replaysOf(p), l}, Runtime: p.clock, Ready: p.Ready, Placement: p.Placement})

@@ -49,7 +49,7 @@ func inFork(t *testing.T, peerToPeer bool, test func(f *fork)) {
 		c.assemble([]*process{f.away})
 		f.ring = f.peers[0]
 		m := setaside.InMemory(func() node.Store { return store.NewMemory() })
-		f.archive, _ = setaside.Open(setaside.Media{Unmerged: m, Pending: m, Conflicts: m, Offline: m})
+		f.archive, _ = setaside.Open(setaside.Media{Unmerged: m, Pending: m, Conflicts: m, Offline: m, Replaced: m})
 		f.replayer = setaside.NewReplayer(f.archive, setaside.Server{
 			Ring: mergingRing{f.ring.Internal(contract.InModule{}).Replays(), f}, Runtime: f.ring.clock, Ready: f.ring.Ready, Placement: f.ring.Placement,
 			Sizes: forkSizes, Report: func(setaside.Report) {}, Discarding: func() { f.discarded = true },

@@ -21,7 +21,7 @@ func (h *Host) installForcedHooks(p *node.Process) {
 		if t.archive == nil {
 			m := setaside.InMemory(func() node.Store { return store.NewMemory() })
 			offline := setaside.InMemory(func() node.Store { return offlineDisk{store.NewMemory(), h} })
-			t.archive, _ = setaside.Open(setaside.Media{Unmerged: m, Pending: m, Conflicts: m, Offline: offline}) // nothing is opened yet
+			t.archive, _ = setaside.Open(setaside.Media{Unmerged: m, Pending: m, Conflicts: m, Offline: offline, Replaced: m}) // nothing is opened yet
 		}
 		replayer := setaside.NewReplayer(t.archive, setaside.Server{
 			Ring: server.Replays(), Runtime: hostRuntime{h}, Ready: p.Ready, Placement: p.Placement, Sizes: smallSizes,

@@ -15,12 +15,12 @@ import (
 )
 
 // Media says where the stores of an Archive live. The package comment describes them.
-type Media struct{ Unmerged, Pending, Conflicts, Offline Medium }
+type Media struct{ Unmerged, Pending, Conflicts, Offline, Replaced Medium }
 
 // Archive holds the records that a server has set aside. It is safe for concurrent use.
 type Archive struct {
 	unmerged, pending, conflicts lazyStore
-	offline                      lazyStore // is not among the stores that an operator exports and discards
+	offline, replaced            lazyStore // are not among the stores that an operator exports and discards
 }
 
 // Open returns an Archive. Even after an error, the Archive can be used and discarded.
@@ -30,11 +30,13 @@ func Open(m Media) (*Archive, error) {
 		pending:   lazyStore{medium: m.Pending, versioned: true},
 		conflicts: lazyStore{medium: m.Conflicts, versioned: true},
 		offline:   lazyStore{medium: m.Offline},
+		replaced:  lazyStore{medium: m.Replaced},
 	}
 	var errs []error
 	for _, s := range append(a.stores(), &a.offline) {
 		errs = append(errs, s.use(false, func(node.Store) error { return nil }))
 	}
+	_ = a.replaced.use(false, func(node.Store) error { return nil }) // DropReplaced removes it if it is broken.
 	return a, errors.Join(errs...)
 }
 
@@ -174,5 +176,5 @@ func compare(a, b node.Record) int {
 
 // Close releases the stores.
 func (a *Archive) Close() error {
-	return errors.Join(a.unmerged.close(), a.pending.close(), a.conflicts.close(), a.offline.close())
+	return errors.Join(a.unmerged.close(), a.pending.close(), a.conflicts.close(), a.offline.close(), a.replaced.close())
 }

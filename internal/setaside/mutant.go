@@ -62,4 +62,8 @@ const (
 	overwrittenBlocksKept
 	// answerForgotten: a peer serves its copy offline although the ring has shown a newer value to its clients.
 	answerForgotten
+	// waitingUnlisted: a peer with a quorum lists only the ring's keys.
+	waitingUnlisted
+	// replacedDropped: a peer gives up a chunked value before it has the whole new one.
+	replacedDropped
 )

@@ -14,7 +14,7 @@ var mutantNames = []string{
 	"copies-merged", "torn-kept", "torn-unconfirmed", "updated-kept", "pending-confirmed", "discard-untold",
 	"offline-unreplayed", "offline-unread", "offline-bypassed", "offline-dropped-early", "offline-unrelated",
 	"offline-conditional", "offline-retried", "manifest-first", "offline-loser-dropped", "upload-divided",
-	"overwritten-blocks-kept", "answer-forgotten",
+	"overwritten-blocks-kept", "answer-forgotten", "waiting-unlisted", "replaced-dropped",
 }
 
 var activeMutant atomic.Uint32

@@ -164,12 +164,14 @@ func (o *Offline) replayFor(ctx context.Context, op *node.Op, waiting node.Recor
 }
 
 // List is like node.Store.List for a scan, whose client then reads each key. If ok is false, the scan must list the ring's
-// replicas, because this peer has a quorum or no copy of the key range.
+// replicas, because this peer has a quorum or no copy of the key range. The entries are then the writes that still wait,
+// which the scan must add (mutant waitingUnlisted).
 func (o *Offline) List(ctx context.Context, arc ring.Arc, from node.Cursor, limit int) (entries []node.Entry, ok bool, err error) {
-	if !o.Copy.Offline() {
-		if s := o.Status(); s.Waiting > 0 && s.Err == nil {
-			_ = o.replayWithin(ctx, arc) // Writes that the ring refuses must not block its listings.
-		}
+	s := o.Status()
+	if !s.Active && s.Waiting > 0 && s.Err == nil {
+		_ = o.replayWithin(ctx, arc) // Writes that the ring refuses must not block its listings.
+	}
+	if !s.Active && (s.Waiting == 0 || o.writes.broken.Load() || waitingUnlisted.on()) {
 		return nil, false, nil
 	}
 	// A replay moves records from the first store to the second, so this order misses none.
@@ -177,9 +179,12 @@ func (o *Offline) List(ctx context.Context, arc ring.Arc, from node.Cursor, limi
 		entries, err = store.List(arc, from, limit)
 		return err
 	})
+	if !s.Active {
+		return entries, false, nil // see waiting
+	}
 	copied, copyErr := o.Copy.List(arc, from, limit)
 	if errors.Is(copyErr, forced.ErrNoCopy) {
-		return nil, false, nil
+		return entries, false, nil
 	}
 	if err := cmp.Or(err, copyErr); err != nil {
 		return nil, false, err

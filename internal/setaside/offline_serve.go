@@ -106,11 +106,15 @@ func (o *Offline) newest(at ring.ID, key []byte) (newest, own node.Record, err e
 }
 
 func (o *Offline) get(at ring.ID, op *node.Op) (r node.Result, err error) {
-	record, _, err := o.newest(at, op.Key)
+	record, own, err := o.newest(at, op.Key)
 	if errors.Is(err, forced.ErrNoCopy) {
-		return r, errNeedsQuorum
+		if keyspace.KindOf(op.Key) != keyspace.Block {
+			return r, errNeedsQuorum
+		}
+		err = nil // A download fails at once if a block is missing, but would wait a minute for a quorum.
 	}
-	visible := o.Copy.Visible(record)
+	record.Place, record.Key = at, op.Key
+	visible := o.Copy.Visible(o.shown(record, own))
 	r.Show(o.replayer.server.Runtime.Now(), &visible, op.Bare)
 	return r, err
 }
@@ -134,7 +138,8 @@ func (o *Offline) write(ctx context.Context, at ring.ID, op *node.Op) (node.Resu
 		if mayArrive || uncopied && op.If != node.Always || hidden && op.If == node.IfVersion {
 			return node.Result{}, errNeedsQuorum
 		}
-		visible := o.Copy.Visible(latest)
+		seen := o.shown(latest, own) // A value that the client could not read must become a conflict.
+		visible := o.Copy.Visible(seen)
 		if err := op.CheckCondition(&visible); err != nil && !deletesIfPresent(op) {
 			return node.Result{}, err
 		}
@@ -153,7 +158,7 @@ func (o *Offline) write(ctx context.Context, at ring.ID, op *node.Op) (node.Resu
 			next.Expires = visible.Expires
 		}
 		existed := visible.Exists() || uncopied // A key outside the copy must not be reported as missing.
-		next.History = historyAfter(&latest, latest.Version == own.Version, kv.Outcome{Request: op.Request, Version: version, Existed: existed})
+		next.History = historyAfter(&seen, seen.Version == own.Version, kv.Outcome{Request: op.Request, Version: version, Existed: existed})
 		// The client has seen the ring's newer value instead of the peer's last write (mutant offlineLoserDropped). If that
 		// write has been replayed, it is a conflict already or has been overwritten, which an answer cannot show.
 		replayed := own.Version == o.answers.get(op.Key).replayed

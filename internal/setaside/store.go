@@ -83,10 +83,14 @@ func (s *lazyStore) use(create bool, f func(node.Store) error) error {
 		return node.ErrNotReady
 	}
 	if s.records == nil {
-		if !create && !s.medium.Exists() {
+		existed := s.medium.Exists()
+		if !create && !existed {
 			return nil
 		}
 		records, err := s.medium.Open()
+		if err != nil && !existed { // Half a store has no records, but would fail all reads while the disk is full.
+			err = errors.Join(err, s.medium.Remove())
+		}
 		s.broken.Store(err != nil && s.medium.Exists())
 		if err != nil {
 			return err

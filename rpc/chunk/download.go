@@ -9,6 +9,7 @@ import (
 	"io"
 	"sync"
 
+	"github.com/chordkv/chord/internal/base/errlike"
 	"github.com/chordkv/chord/internal/base/inflight"
 	"github.com/chordkv/chord/internal/contract/forced"
 	"github.com/chordkv/chord/node"
@@ -160,6 +161,9 @@ func (v *Value) fetch(ctx context.Context, h hash, size int) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	if r.Offline {
+		return nil, errPartial
+	}
 	// One replica may have what others do not.
 	all := v.caller
 	all.opts.Level = node.LevelAll
@@ -177,6 +181,8 @@ func (v *Value) fetch(ctx context.Context, h hash, size int) ([]byte, error) {
 	}
 	return nil, fmt.Errorf("%w: a block of the value fails its checksum: %x", node.ErrCorrupt, h[:8])
 }
+
+var errPartial = errlike.New(forced.ErrOffline, "this peer works offline, and lacks a part of the value; try again when it has a quorum")
 
 func good(r node.Result, h hash, size int) bool {
 	sum := sha256.Sum256(r.Value)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"strings"
 	"testing"
 
 	"github.com/chordkv/chord/node"
@@ -58,4 +59,33 @@ func TestOutdatedOfflineValueIsUnavailable(t *testing.T) {
 	if err := v.Download(t.Context(), io.Discard, 0); !errors.Is(err, node.ErrConsistency) {
 		t.Errorf("got %v, want a missing quorum", err)
 	}
+}
+
+// A peer that lacks a block says so, and must not be asked to wait for all replicas.
+func TestPartialOfflineValueFailsAtOnce(t *testing.T) {
+	f := newRing(smallBlock)
+	upload(t, f, "k", pseudo(3*smallBlock, 1))
+	v, err := chunk.Open(partialCopy{f, t}, []byte("k"), get(t, f, "k"), chunk.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := v.Download(t.Context(), io.Discard, 0); !errors.Is(err, node.ErrConsistency) || !strings.Contains(err.Error(), "lacks a part") {
+		t.Errorf("got %v", err)
+	}
+}
+
+// partialCopy answers like a peer that works offline, and has no blocks.
+type partialCopy struct {
+	*fakeRing
+	t *testing.T
+}
+
+func (p partialCopy) Do(ctx context.Context, op node.Op) (node.Result, error) {
+	if op.Level == node.LevelAll {
+		p.t.Error("the download waits for all replicas")
+	}
+	if chunk.Internal(op.Key) {
+		return node.Result{Offline: true}, nil
+	}
+	return offlineRing{p.fakeRing}.Do(ctx, op)
 }

@@ -40,6 +40,9 @@ type Hooks struct {
 	// FreePages deletes, in the background, the pages of a large collection whose head was replaced while this peer owned
 	// it. It must execute all operations with pages; see contract.OwnerTag.LaterPages. It must not block, or keep the slices.
 	FreePages func(key, head []byte, pages func([]kv.Op) []kv.Answer)
+	// Replacing is called before the replica stores records. A record without a version only deletes its key. Calls may
+	// overlap, and must not keep the records.
+	Replacing func(records []kv.Record)
 	// Refuses reports whether the machine at addr responds to a new connection by refusing it.
 	Refuses func(ctx context.Context, addr string) bool
 }

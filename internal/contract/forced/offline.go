@@ -30,6 +30,8 @@ type Copy interface {
 	Read(at ring.ID, key []byte) (kv.Record, error)
 	// List is like kv.Store.List. It returns ErrNoCopy unless the peer has a copy of the whole key range.
 	List(arc ring.Arc, from kv.Cursor, limit int) ([]kv.Entry, error)
+	// Full reports whether the replica's store refuses writes.
+	Full() bool
 	// Visible returns a record as a read must see it, which is as a tombstone if it has expired.
 	Visible(r kv.Record) kv.Record
 	// NextVersion returns the version for a write that replaces the given one, unless its kv.Op.Deadline has passed.

@@ -1,6 +1,9 @@
 package keyspace
 
-import "bytes"
+import (
+	"bytes"
+	"encoding/binary"
+)
 
 // The prefixes of stored keys. The package comment describes the rest of each key.
 const (
@@ -112,4 +115,26 @@ func ChunkedKeyHash(key []byte) (hash [20]byte, ok bool) {
 		}
 	}
 	return hash, false
+}
+
+// A manifest has the hashes of its index blocks after its header. An index block has the hashes of data blocks.
+const manifestHeaderBytes, blockHashBytes = 1 + uploadIDBytes + 8 + 4, 32
+
+// IndexBlocks returns the size of a chunked value and the keys of its index blocks, given the hash of the user's key. It
+// returns no keys if the manifest has an unknown format.
+func IndexBlocks(keyHash [20]byte, manifest []byte) (size uint64, keys [][]byte) {
+	prefix := BlocksOf(keyHash, manifest)
+	if prefix == "" || len(manifest) < manifestHeaderBytes {
+		return 0, nil
+	}
+	return binary.BigEndian.Uint64(manifest[1+uploadIDBytes:]), BlocksIn([]byte(prefix), manifest[manifestHeaderBytes:])
+}
+
+// BlocksIn returns the keys of the blocks that an index block lists.
+func BlocksIn(indexKey, index []byte) (keys [][]byte) {
+	prefix := BlocksWith(indexKey)
+	for ; len(index) >= blockHashBytes; index = index[blockHashBytes:] {
+		keys = append(keys, append([]byte(prefix), index[:blockHashBytes]...))
+	}
+	return keys
 }

@@ -20,19 +20,25 @@ const pendingName = "set-aside-pending"
 // offlineName is the directory of the writes that a peer has accepted offline. Earlier releases leave it alone.
 const offlineName = "offline-writes"
 
+// replacedName is the directory of the old versions of chunked values. It is safe to delete, and never salvaged.
+const replacedName = "replaced-values"
+
 // InMemory returns stores that count toward a memory limit.
 func InMemory(capacity *store.Capacity) setaside.Media {
 	m := setaside.InMemory(func() node.Store { return store.NewMemoryIn(capacity) })
-	return setaside.Media{Unmerged: m, Pending: m, Conflicts: m, Offline: m}
+	return setaside.Media{Unmerged: m, Pending: m, Conflicts: m, Offline: m, Replaced: m}
 }
 
 // OnDisk returns the stores in a data directory.
 func OnDisk(data string) setaside.Media {
 	dirs := Directories(data)
-	return setaside.Media{Unmerged: directory(dirs[0]), Pending: directory(dirs[1]), Conflicts: directory(dirs[2]), Offline: directory(dirs[3])}
+	return setaside.Media{
+		Unmerged: directory(dirs[0]), Pending: directory(dirs[1]), Conflicts: directory(dirs[2]), Offline: directory(dirs[3]),
+		Replaced: directory(filepath.Join(data, replacedName)),
+	}
 }
 
-// Directories returns the paths of those stores, which need not exist.
+// Directories returns the paths of the stores whose records may have no other copy. They need not exist.
 func Directories(data string) []string {
 	return []string{
 		filepath.Join(data, "set-aside"), filepath.Join(data, pendingName), filepath.Join(data, "set-aside-conflicts"),

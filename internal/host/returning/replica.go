@@ -112,6 +112,9 @@ func New(s Setup, registry *prometheus.Registry) *Replica {
 		r.replaced = make(replacedCollections, maxReplaced)
 		hooks.Abandoning, hooks.FreePages = r.abandoning, r.replaced.add
 	}
+	if s.PeerToPeer && s.WorkOffline {
+		hooks.Replacing = r.offline.Replacing
+	}
 	s.Core.Internal(contract.InModule{}).SetForcedHooks(hooks)
 	return r
 }
@@ -125,6 +128,7 @@ func (r *Replica) Run(ctx context.Context, client func() (*rpc.Client, error)) {
 	tasks.Go(func() { r.replay(ctx) })
 	tasks.Go(func() { r.confirmReplays(ctx) })
 	tasks.Go(func() { r.offline.Run(ctx) })
+	tasks.Go(func() { r.offline.DropReplaced(ctx) })
 	tasks.Go(func() { r.freeOverwritten(ctx, client) })
 	tasks.Go(func() { r.replaced.free(ctx) })
 	tasks.Wait()

@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/kv"
@@ -116,6 +117,7 @@ func (r *Replica) Fill(by kv.Ballot, records []kv.Record, replaces []kv.Version)
 		}
 	}
 	if len(drop) > 0 {
+		r.replacing(slices.DeleteFunc(slices.Clone(records), func(record kv.Record) bool { return !record.Version.IsZero() }))
 		if _, err := r.Store.Drop(drop); err != nil {
 			return nil, err
 		}

@@ -21,6 +21,7 @@ func (r *Replica) apply(records []kv.Record) ([]kv.Version, error) {
 	if mutant.Invariants {
 		r.checkPlaces(records)
 	}
+	r.replacing(records)
 	write := r.beginWrite(records)
 	versions, err := r.Store.Apply(records)
 	r.endWrite(write, err)
@@ -33,11 +34,18 @@ func (r *Replica) Replace(records []kv.Record, stored []kv.Version) ([]bool, err
 	if mutant.Invariants {
 		r.checkPlaces(records)
 	}
+	r.replacing(records)
 	write := r.beginWrite(records)
 	done, err := r.Store.Replace(records, stored)
 	r.endWrite(write, err)
 	r.Stir(records)
 	return done, err
+}
+
+func (r *Replica) replacing(records []kv.Record) {
+	if hook := r.Hooks.Replacing; hook != nil {
+		hook(records)
+	}
 }
 
 // Stir wakes the watches of the records' keys.

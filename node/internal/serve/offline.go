@@ -91,6 +91,8 @@ func (c localCopy) List(arc ring.Arc, from kv.Cursor, limit int) ([]kv.Entry, er
 	return entries, err
 }
 
+func (c localCopy) Full() bool { return c.replica.Store.Writable() != nil }
+
 func (c localCopy) Visible(r kv.Record) kv.Record { return c.replica.Lapsed(r) }
 
 func (c localCopy) NextVersion(ctx context.Context, after kv.Version, deadline int64) (kv.Version, error) {

@@ -1373,8 +1373,8 @@ type ListRequest struct {
 	Databases uint32 `protobuf:"fixed32,10,opt,name=databases,proto3" json:"databases,omitempty"` // bit n selects database n; 0 selects all records
 	Prefix    []byte `protobuf:"bytes,11,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	Votes     bool   `protobuf:"varint,12,opt,name=votes,proto3" json:"votes,omitempty"` // asks for ListResponse.votes
-	// Asks a peer for the keys that it serves without a quorum. Only arc, from_key and limit apply. The response is valid
-	// only if it has the field "offline", which servers of earlier releases never set.
+	// Asks a peer for the keys that it serves without a quorum. Only arc, from_key and limit apply. A response without
+	// the field "offline" lists only the writes that wait on the peer, if any. The caller adds them to the ring's keys.
 	Offline       bool `protobuf:"varint,13,opt,name=offline,proto3" json:"offline,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -13,8 +13,10 @@ func (s *scan) nextPage(ctx context.Context) (rangeListing, error) {
 		s.listedAhead = nil
 		return *l, nil
 	}
-	if l, ok, err := s.listAtHome(ctx, ring.Arc{After: s.pos, Through: s.arc.Through}); ok || err != nil {
-		return l, err
+	// A replay moves records from the home to the ring, so this order misses none.
+	atHome, ok, err := s.listAtHome(ctx, ring.Arc{After: s.pos, Through: s.arc.Through})
+	if ok || err != nil {
+		return atHome, err
 	}
 	if s.owner.Self.IsZero() {
 		trace, err := s.c.Lookup(ctx, s.pos.Next(), nil)
@@ -28,8 +30,9 @@ func (s *scan) nextPage(ctx context.Context) (rangeListing, error) {
 		if own, ok, _ := s.listAtHome(ctx, s.piece(s.pos, s.owner.Self)); ok {
 			return own, nil
 		}
+		return l, err
 	}
-	return l, err
+	return s.addWaiting(l, atHome), nil
 }
 
 // deliverPage delivers the keys of a page. A scan that may read all values of a page at once would leave its link idle

@@ -35,10 +35,10 @@ func (s *Server) listOffline(ctx context.Context, p *process, arc ring.Arc, requ
 		from = node.Cursor{Place: placement.Of(key), Key: key}
 	}
 	entries, ok, err := (*offline).List(ctx, arc, from, int(request.GetLimit()))
-	if err != nil || !ok {
-		return new(chordv1.ListResponse), err
+	if err != nil {
+		return nil, err
 	}
 	m := listResponse(&node.Listing{Entries: entries}, request)
-	m.Deed, m.Offline = nil, true
+	m.Deed, m.Offline = nil, ok
 	return m, nil
 }
