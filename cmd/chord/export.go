@@ -183,7 +183,7 @@ func (a *app) openSource(ctx context.Context, f exportFlags, skipped *[]ring.Arc
 			c.Close()
 			return nil, hello, err
 		}
-		c = setAsideClient{client: c, server: server, timeout: a.globals.timeout, allValues: format.Name(f.format) != format.RDB}
+		c = setAsideClient{client: c, app: a, server: server, timeout: a.globals.timeout, allValues: format.Name(f.format) != format.RDB}
 	}
 	return c, hello, err
 }
@@ -332,7 +332,8 @@ func (x *exporter) run(ctx context.Context, c client) error {
 		Level: x.level, Progress: func(done float64) { x.part.Store(math.Float64bits(done)) },
 		Only: func(key []byte) bool {
 			// A collection's line includes its pages, and an import must not overwrite the time of a ring's last snapshot.
-			return keyspace.KindOf(key) != keyspace.Page && string(key) != lastsave.Key && x.selects(key)
+			kind := keyspace.KindOf(key)
+			return kind != keyspace.Page && kind != keyspace.Conflict && string(key) != lastsave.Key && x.selects(key)
 		},
 	}
 	return c.Scan(ctx, ring.FullArc(), node.Cursor{Key: x.state.LastKey}, opts, func(r node.Record) error {

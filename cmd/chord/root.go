@@ -77,7 +77,7 @@ func newRoot(a *app) *cobra.Command {
 	cli.AddGroup(root, "measure", "Benchmarks:", newBench(a))
 	cli.AddGroup(root, "access", "Access to an encrypted ring:", newLogin(a), newContext(a), newAccess(a), newRevoke(a))
 	cli.AddGroup(root, groupOperate, "Operations:",
-		newRepair(a), newRecover(a), newSnapshot(a), newBackup(a), newGCChunks(a), newDrain(a), newLeave(a), newDataFormat(a), a.NewVersion(program, build.String(), build))
+		newRepair(a), newRecover(a), newConflicts(a), newSnapshot(a), newBackup(a), newGCChunks(a), newDrain(a), newLeave(a), newDataFormat(a), a.NewVersion(program, build.String(), build))
 	for _, c := range root.Commands() {
 		switch c.Name() {
 		case "mdel":

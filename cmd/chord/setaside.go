@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/internal/conflict"
 	"github.com/chordkv/chord/internal/dataformat/keyspace"
 	"github.com/chordkv/chord/internal/observe/dash"
 	"github.com/chordkv/chord/internal/observe/doctor"
@@ -28,6 +29,7 @@ import (
 // setAsideClient reads the records that one server has set aside, in place of the ring's.
 type setAsideClient struct {
 	client
+	app       *app
 	server    adminConn
 	timeout   time.Duration
 	allValues bool // a scan yields every value of a key, and not only the newest
@@ -73,8 +75,11 @@ func (c setAsideClient) Scan(ctx context.Context, _ ring.Arc, after node.Cursor,
 	// Bound: each page advances the cursor.
 	for {
 		records, err := c.read(ctx, request)
-		if len(records) == 0 {
+		if err != nil {
 			return err
+		}
+		if len(records) == 0 {
+			return c.addOrphans(ctx, opts.Only, fn)
 		}
 		for _, r := range records {
 			if bytes.Equal(r.Key, written) {
@@ -94,6 +99,22 @@ func (c setAsideClient) Scan(ctx context.Context, _ ring.Arc, after node.Cursor,
 			request.AfterVersion = &chordv1.Version{Time: last.Version.Time, Origin: last.Version.Origin}
 		}
 	}
+}
+
+// addOrphans adds the conflicts of peers that are not running. A file with one value for each key has no place for them.
+func (c setAsideClient) addOrphans(ctx context.Context, only func(key []byte) bool, fn func(node.Record) error) error {
+	hello, err := c.Hello(ctx)
+	if err != nil || !hello.PeerToPeer || !c.allValues {
+		return err
+	}
+	listing, cancel := context.WithTimeout(ctx, c.timeout)
+	defer cancel()
+	all, err := conflict.List(listing, c.client)
+	if err != nil { // The server's own records need no quorum.
+		c.app.Note("The export has only this peer's records, because the ring's conflicts cannot be listed: %v", err)
+		return ctx.Err()
+	}
+	return c.app.scanOrphans(ctx, c.client, all, only, fn)
 }
 
 func (a *app) discardSetAside(ctx context.Context, yes bool, wait time.Duration) error {

@@ -65,7 +65,7 @@ func (p *process) adminOptions() rpc.AdminOptions {
 		Checked: p.selfCheck.Status, Recovering: p.selfCheck.Recovering, HistoryName: p.selfCheck.HistoryName,
 		Unsettled: func(ctx context.Context) string { return p.readiness(ctx, true).Problem() },
 		Recover:   p.recovery.recoverKeys, Stranded: p.core.Internal(contract.InModule{}).Stranded, Offline: p.replica.DescribeOffline,
-		SetAside: archive.Service{Archive: p.data.Aside, Keeper: p.replica.Keeper(), Placement: p.core.Placement},
+		SetAside: archive.Service{Archive: p.data.Aside, Keeper: p.replica.Discarder(p.localClient.client), Placement: p.core.Placement},
 	}
 	if p.data.OnDisk() {
 		options.Backup = p.backup

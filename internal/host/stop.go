@@ -84,6 +84,9 @@ func (p *process) leaveForOperator(context.Context) error {
 	if p.replica.Keeper().Status().Replaying > 0 { // the handoff covers only the ring's records
 		return fmt.Errorf("%w: %w", node.ErrConsistency, setaside.ErrReplaying)
 	}
+	if err := p.replica.CheckConflictsShared(p.ending, p.localClient.client); err != nil {
+		return err
+	}
 	if err := p.member.leave(p.ending, p.core.Withdraw); err != nil {
 		return err
 	}

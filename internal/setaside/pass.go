@@ -74,7 +74,7 @@ func (p *pass) postpone(e *entry, err error) {
 // shows that it was overwritten.
 func (p *pass) conflicts(loser, winner *node.Record) bool {
 	kind := keyspace.KindOf(loser.Key)
-	isData := kind != keyspace.Upload && kind != keyspace.Setting
+	isData := kind != keyspace.Upload && kind != keyspace.Setting && kind != keyspace.Conflict
 	overwritten := forced.Succeeds(winner, loser.Version)
 	if paged(loser) { // The winner's author may have had the head without all of its pages.
 		overwritten = forced.SameWrite(winner.Version, loser.Version)

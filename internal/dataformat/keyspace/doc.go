@@ -12,6 +12,7 @@
 //	Reply    "reply" 0 {TAG} ...                        a saved reply that is too large for a record's receipts
 //	Access   "access." NAME                             the list of revoked tokens
 //	Setting  "setting." NAME                            a ring-wide Redis parameter, or the time of the last snapshot
+//	Conflict "conflict" 0 ...                           a value that has lost against a newer write; see package conflict
 //
 // The prefixes are part of the data format, so they never change. No other package spells one, except that package ring
 // has a copy of [BlockPrefix]. Both packages import only the standard library, so that every other layer can use them.

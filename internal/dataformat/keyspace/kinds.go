@@ -19,6 +19,7 @@ const (
 	ReplyPrefix     = Reserved + "reply\x00"
 	AccessPrefix    = Reserved + "access."
 	SettingPrefix   = Reserved + "setting."
+	ConflictPrefix  = Reserved + "conflict\x00"
 )
 
 // minPageKey is the length of a page's key if its tag is empty.
@@ -37,6 +38,7 @@ const (
 	Reply
 	Access
 	Setting
+	Conflict
 	Unknown // begins with Reserved, but is of none of the other kinds
 )
 
@@ -59,6 +61,8 @@ func KindOf(key []byte) Kind {
 		return Access
 	case hasPrefix(key, SettingPrefix):
 		return Setting
+	case hasPrefix(key, ConflictPrefix):
+		return Conflict
 	case DatabaseOf(key) > 0:
 		return User
 	}

@@ -67,7 +67,7 @@ func (r *Replica) replayed(report setaside.Report) {
 		r.Log.Info().Int("records", report.Restored).Msg("replayed records that the ring lacked")
 	}
 	if report.Conflicts > 0 {
-		r.Log.Warn().Int("values", report.Conflicts).Msg(`some values have lost against newer writes, and stay set aside; "chord doctor" shows how to export them`)
+		r.Log.Warn().Int("values", report.Conflicts).Msg(`some values have lost against newer writes, and stay set aside; "chord conflicts" lists them`)
 	}
 	raced := errors.Is(report.Err, node.ErrCondition) // with a client or another peer, which is normal
 	if report.Err != nil && !raced && !errors.Is(report.Err, context.Canceled) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/chordkv/chord/internal/base/network"
 	"github.com/chordkv/chord/internal/base/platform"
@@ -64,6 +65,7 @@ type Replica struct {
 	throttle            telemetry.Throttle
 	keeper              setaside.Keeper
 	continued, reopened prometheus.Counter
+	sharing             *semaphore.Weighted // admits one call of shareConflicts
 
 	// The next four fields are nil unless the server is a peer.
 	replayer    *setaside.Replayer // its keeper
@@ -89,7 +91,7 @@ func New(s Setup, registry *prometheus.Registry) *Replica {
 		Help: "1 if the server runs with --peer-to-peer, and so does not expect failed servers to return; otherwise 0.",
 	})
 	r := &Replica{Setup: s, continued: total.WithLabelValues("continued"), reopened: total.WithLabelValues("reopened")}
-	r.keeper = r.Data.Aside
+	r.keeper, r.sharing = r.Data.Aside, semaphore.NewWeighted(1)
 	if s.PeerToPeer {
 		r.replayer = r.newReplayer()
 		r.keeper, r.offline = r.replayer, r.newOffline()
@@ -130,6 +132,7 @@ func (r *Replica) Run(ctx context.Context, client func() (*rpc.Client, error)) {
 	tasks.Go(func() { r.offline.Run(ctx) })
 	tasks.Go(func() { r.offline.DropReplaced(ctx) })
 	tasks.Go(func() { r.freeOverwritten(ctx, client) })
+	tasks.Go(func() { r.shareAlways(ctx, client) })
 	tasks.Go(func() { r.replaced.free(ctx) })
 	tasks.Wait()
 }

@@ -134,7 +134,7 @@ func setAside(x *exam) (found []Finding) {
 		}
 		why := "the ring continued without this server's replicas, and does not merge their records"
 		if p.Conflicts > 0 {
-			why = "a key that was written again while the ring was split or a disk was away keeps only its newest value, and the older one is set aside; that value may just be outdated, and a large one takes many records"
+			why = "a key that was written again while the ring was split or a disk was away keeps only its newest value, and the older one is set aside; that value may just be outdated, and a large one takes many records; \"chord conflicts\" lists the values of all peers"
 		}
 		found = append(found, Finding{
 			Process: p.ID, Addr: p.Addr,

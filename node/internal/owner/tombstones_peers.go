@@ -39,7 +39,8 @@ func (o *Owner) guardsAgainstReplay(t kv.Entry) bool {
 		return false
 	}
 	kind := keyspace.KindOf(t.Key)
-	return (kind == keyspace.User || kind == keyspace.Block || kind == keyspace.Upload) && !o.replica.Disposable(t.Place, t.Key)
+	replayed := kind == keyspace.User || kind == keyspace.Block || kind == keyspace.Upload || kind == keyspace.Conflict
+	return replayed && !o.replica.Disposable(t.Place, t.Key)
 }
 
 // roomForKept returns how many tombstones of the average size a peer can keep.
