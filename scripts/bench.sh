@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Compares a ring with baselines. A machine's speed varies over time, so all systems run at once and take turns under
 # load. The output shows medians of the throughput, its ratio, the p99 latency and the busiest server's CPU time per
-# operation, and the highest resident memory of a server at the end of a turn. docs/measurements.md explains more.
+# operation, and the highest resident memory of a server at the end of a turn. docs/performance.md explains more.
 #
 # --workloads spreads 48 Redis clients over --servers servers (default 3), once for each of --stores. It accepts all, or
 #   set get set16 get16 mixed counter session queue limiter leaderboard jobs

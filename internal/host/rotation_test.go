@@ -21,7 +21,7 @@ import (
 	"github.com/chordkv/chord/rpc/access"
 )
 
-// TestReplaceSecret replaces the secret of a ring of three as docs/security-reference.md says, in three rounds of restarts,
+// TestReplaceSecret replaces the secret of a ring of three as docs/security.md says, in three rounds of restarts,
 // while certificates last for seconds, and clients of the ring and of Redis read and write: nothing of that fails. In
 // full (CHORD_LONG=1), certificates last for a minute, and each round for another.
 //

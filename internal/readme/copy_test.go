@@ -4,13 +4,15 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 )
 
 func TestReadmeStartsFromACopy(t *testing.T) {
 	var got []string
 	for _, m := range regexp.MustCompile("(?s)```sh\n(.*?)\n```").FindAllStringSubmatch(readText(t, filepath.Join(root, "README.md")), 3) {
-		got = append(got, m[1])
+		first, _, _ := strings.Cut(m[1], "\n")
+		got = append(got, first)
 	}
 	if want := []string{"go run ./cmd/chordd --dev", "go test ./...", "go install ./cmd/..."}; !slices.Equal(got, want) {
 		t.Errorf("the first commands are %q, want %q", got, want)

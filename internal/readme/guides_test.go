@@ -30,24 +30,28 @@ func TestGuidesAreForUsers(t *testing.T) {
 var figure = regexp.MustCompile(`\d+(?:[.,]\d+)*`)
 
 // TestSummariesQuoteMeasurements catches a figure that was measured again, but not updated in a summary. The figures of
-// a table row must all be in one section of docs/measurements.md. A row of docs/performance.md must link to that section,
-// and a row of the README may quote any section that docs/performance.md links to.
+// a row in the README must all be in one section of docs/performance.md. Those of a largest size must be in the section
+// to which its row links.
 func TestSummariesQuoteMeasurements(t *testing.T) {
 	performance := readText(t, filepath.Join(root, "docs", "performance.md"))
 	measurements := readText(t, filepath.Join(root, "docs", "measurements.md"))
-	summarized := linkedFigures(performance, measurements)
+	var sections [][]string
+	for text := range strings.SplitSeq(performance, "\n#") {
+		sections = append(sections, figure.FindAllString(text, -1))
+	}
 	checkFigures(t, "README.md", section(readText(t, filepath.Join(root, "README.md")), "performance"),
-		func(string) [][]string { return summarized })
-	checkFigures(t, "docs/performance.md", performance,
-		func(row string) [][]string { return linkedFigures(row, measurements) })
+		func(string) [][]string { return sections })
+	checkFigures(t, "docs/performance.md", section(performance, "largest-tested-sizes"), func(row string) [][]string {
+		return append(linkedFigures(row, "#", performance), linkedFigures(row, "measurements.md#", measurements)...)
+	})
 }
 
-// linkedFigures returns the figures of each section of measurements that text links to.
-func linkedFigures(text, measurements string) [][]string {
+// linkedFigures returns the figures of each section of a page that text links to. Links to that page begin with prefix.
+func linkedFigures(text, prefix, page string) [][]string {
 	var sections [][]string
 	for _, m := range link.FindAllStringSubmatch(text, -1) {
-		if anchor, ok := strings.CutPrefix(m[1], "measurements.md#"); ok {
-			sections = append(sections, figure.FindAllString(section(measurements, anchor), -1))
+		if anchor, ok := strings.CutPrefix(m[1], prefix); ok {
+			sections = append(sections, figure.FindAllString(section(page, anchor), -1))
 		}
 	}
 	return sections
@@ -65,7 +69,7 @@ func checkFigures(t *testing.T, name, summary string, sources func(row string) [
 			return !slices.ContainsFunc(quoted, func(f string) bool { return !slices.Contains(measured, f) })
 		}
 		if len(quoted) > 0 && !slices.ContainsFunc(sources(line), hasAll) {
-			t.Errorf("%s has a row with the figures %q, but no linked section of docs/measurements.md has them all", name, quoted)
+			t.Errorf("%s has a row with the figures %q, but no section that it quotes has them all", name, quoted)
 		}
 	}
 	if checked == 0 {
