@@ -166,6 +166,9 @@ func (im *importer) checkWhole(ctx context.Context, p format.Pair, now node.Vers
 
 // copyChunked uploads a renamed value again, because the keys of its blocks are derived from its former name.
 func (im *importer) copyChunked(ctx context.Context, from []byte, p format.Pair) error {
+	if im.cfg.bulk { // an upload has a random ID, so an interrupted import could not be finished
+		return errBulkRename
+	}
 	now, err := im.get(ctx, from)
 	if err != nil {
 		return err

@@ -13,6 +13,7 @@ import (
 	"github.com/chordkv/chord/internal/snapshot"
 	"github.com/chordkv/chord/internal/snapshot/restore"
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/rpc"
 )
 
 func newSnapshotRestore(a *app) *cobra.Command {
@@ -38,7 +39,7 @@ same snapshot.
 			defer in.close()
 			r, err := a.restoreSnapshot(cmd.Context(), in)
 			if err != nil {
-				return explainRestore(in, err)
+				return explainRestore(in, err, "The ring refuses clients until you have restored this snapshot completely. To restore a different one, start a new ring.")
 			}
 			return a.printSnapshot("restored", in.name, r.Header(), r.Totals())
 		},
@@ -64,18 +65,27 @@ func (a *app) restoreSnapshot(ctx context.Context, in *input) (*snapshot.Reader,
 		}
 		in.done.Store(0)
 	}
+	to := a.restoreTarget(c)
+	to.LargestValue = totals.LargestValue
+	return a.runRestore(ctx, "restore", to, in)
+}
+
+func (a *app) restoreTarget(c *rpc.Client) restore.Ring {
+	return restore.Ring{Client: c, Pass: a.pass(), Gateways: a.gateways()}
+}
+
+// runRestore restores a snapshot, with a progress bar that has the given label.
+func (a *app) runRestore(ctx context.Context, label string, to restore.Ring, in *input) (*snapshot.Reader, error) {
 	r, err := snapshot.NewReader(in)
 	if err != nil {
 		return nil, err
 	}
 	var loaded atomic.Int64
 	var degraded, tooOld string
-	bar := a.startProgress("restore", "records", func() cli.Gauge { return cli.Gauge{Done: in.part(), Count: loaded.Load()} })
-	err = restore.Run(ctx, restore.Ring{
-		Client: c, Pass: a.pass(), Gateways: a.gateways(), LargestValue: totals.LargestValue,
-		Loaded: func(n int) { loaded.Add(int64(n)) }, Degraded: func(why string) { degraded = why },
-		Unaudited: func(addr string) { tooOld = addr },
-	}, r)
+	bar := a.startProgress(label, "records", func() cli.Gauge { return cli.Gauge{Done: in.part(), Count: loaded.Load()} })
+	to.Loaded = func(n int) { loaded.Add(int64(n)) }
+	to.Degraded, to.Unaudited = func(why string) { degraded = why }, func(addr string) { tooOld = addr }
+	err = restore.Run(ctx, to, r)
 	bar.Stop()
 	if tooOld != "" {
 		a.Note("The ring was not compared with the snapshot, because %s runs an older build.", tooOld)
@@ -86,7 +96,8 @@ func (a *app) restoreSnapshot(ctx context.Context, in *input) (*snapshot.Reader,
 	return r, err
 }
 
-func explainRestore(in *input, err error) *cli.Failure {
+// explainRestore adds the hint unfinished if the ring is left closed.
+func explainRestore(in *input, err error, unfinished string) *cli.Failure {
 	f := explainSnapshot(in, err)
 	switch {
 	case errors.Is(err, restore.ErrRefused):
@@ -99,7 +110,7 @@ func explainRestore(in *input, err error) *cli.Failure {
 		f.Hint = hintServersDown
 	}
 	if errors.Is(err, restore.ErrUnfinished) {
-		f.Hint = strings.TrimSpace(f.Hint + " The ring refuses clients until you have restored this snapshot completely. To restore a different one, start a new ring.")
+		f.Hint = strings.TrimSpace(f.Hint + " " + unfinished)
 		if f.Exit == cli.ExitUnavailable || f.Exit == cli.ExitPrecondition { // those codes say that nothing was changed
 			f.Exit = cli.ExitOther
 		}

@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -37,6 +38,23 @@ type Ring struct {
 	// LargestValue is that of the file's snapshot.Totals, or 0 if it is not known in advance. A ring with a lower limit
 	// is then refused before it is closed.
 	LargestValue int
+	// ID replaces that of the file's header, unless it is 0.
+	ID uint64
+}
+
+// Status is what a ring shows before a restore.
+type Status struct {
+	State      restoring.State
+	HasRecords bool      // false while a snapshot is being loaded
+	Time       time.Time // by the ring's clocks
+}
+
+// Inspect asks all servers whether a restore is possible. It changes nothing.
+func Inspect(ctx context.Context, to Ring) (Status, error) {
+	s := newSession(to, snapshot.Header{})
+	defer s.servers.close()
+	hasRecords, err := s.check(ctx)
+	return Status{State: s.state, HasRecords: hasRecords, Time: s.checked}, err
 }
 
 // A session is one call of Run.
@@ -55,12 +73,18 @@ type session struct {
 	tooOld   string // the address of a server without RestoreAuditService, if there is one
 }
 
+func newSession(to Ring, header snapshot.Header) *session {
+	header.ID = cmp.Or(to.ID, header.ID)
+	s := &session{Ring: to, header: header, clock: header.Clock, journals: make(map[string]struct{})}
+	s.servers.dial = append(rpc.WithPass(to.Pass), rpc.WithRelays(to.Pass, to.Gateways...))
+	return s
+}
+
 // Run restores a snapshot into a ring that has no records, or in which a restore of the same snapshot is unfinished.
 // The ring refuses clients from before the first record until the whole file has been verified and committed, and the
 // owners have shown that they still have its records.
 func Run(ctx context.Context, to Ring, from *snapshot.Reader) error {
-	s := &session{Ring: to, header: from.Header(), clock: from.Header().Clock, journals: make(map[string]struct{})}
-	s.servers.dial = append(rpc.WithPass(to.Pass), rpc.WithRelays(to.Pass, to.Gateways...))
+	s := newSession(to, from.Header())
 	defer s.servers.close()
 	hello, err := to.Client.Hello(ctx)
 	if err != nil {

@@ -27,6 +27,8 @@ type Options struct {
 	Survey *Survey
 	// CheckOnly promises that the elements of Entry.Large are not needed, which avoids temporary files.
 	CheckOnly bool
+	// Now is the time from which relative TTLs count, and at which pairs have expired. The default is the current time.
+	Now time.Time
 	// Warn is called with a sentence when the input may not mean what the user expects. It may be nil.
 	Warn func(string)
 }
@@ -57,8 +59,11 @@ func Open(r io.Reader, name Name, o Options) (*Reader, error) {
 	if o.Warn == nil {
 		o.Warn = func(string) {}
 	}
+	if o.Now.IsZero() {
+		o.Now = time.Now()
+	}
 	return &Reader{format: f, in: in, o: readOptions{
-		maxBytes: maxEntryBytes(o.MaxPairBytes), collection: MaxCollection, now: time.Now(),
+		maxBytes: maxEntryBytes(o.MaxPairBytes), collection: MaxCollection, now: o.Now,
 		keysOnly: o.KeysOnly, guessed: name == Auto, completeLog: multiPart, warn: o.Warn,
 		pairBytes: o.MaxPairBytes, survey: o.Survey, checkOnly: o.CheckOnly, file: o.File,
 		appendOnly: multiPart || appendOnlyName.MatchString(o.Name), snapshotOnly: !multiPart && SnapshotName.MatchString(o.Name),

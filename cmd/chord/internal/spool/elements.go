@@ -46,6 +46,17 @@ func (s *Elements) write(b []byte) {
 	s.size += int64(n)
 }
 
+// Size returns the offset of the next element.
+func (s *Elements) Size() int64 { return s.size }
+
+// At returns the element at an offset that Size has returned before that element was added.
+func (s *Elements) At(offset int64) ([][]byte, error) {
+	if err := s.out.Flush(); err != nil {
+		return nil, err
+	}
+	return read(s.section(offset, s.size))
+}
+
 // Each calls visit for every element, sorted by the keys that order returns, or in the order in which they were added
 // if order is nil. Visit may keep the element.
 func (s *Elements) Each(order func(element [][]byte) []byte, visit func(element [][]byte) error) error {
