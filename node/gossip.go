@@ -14,9 +14,10 @@ import (
 // HearDead handles a gossip report that a peer has failed. The argument nodes lists the peer's virtual nodes. HearDead
 // removes the peer from the server's routing table; see HearAlive.
 //
-// If one of the peer's nodes is a neighbor of a local virtual node or appears in a local finger table, HearDead first
-// probes the peer. If the peer responds, HearDead ignores the report. If the probe fails, HearDead marks the peer as
-// suspected, and removes the peer's nodes from the finger tables as well as from the routing table.
+// If a local virtual node depends on the peer, HearDead first probes the peer. That is so if the peer hosts its
+// predecessor, its immediate successor or a replica. Without a complete routing table, any successor or finger counts
+// too. If the peer responds, HearDead ignores the report. If the probe fails, HearDead marks the peer as suspected.
+// A report that is not ignored also removes the peer's nodes from the finger tables.
 //
 // The failed peer may have hosted the immediate successor of a local virtual node. In that case, the local node runs a
 // stabilization round at once to find a new successor. The change then spreads to the successor lists of other nodes.

@@ -312,3 +312,19 @@ func TestFingersFromRoutingTable(t *testing.T) {
 		}
 	})
 }
+
+// With a complete routing table, only a server's neighbors and replica partners verify a report of its death.
+func TestHearDeadIsLocal(t *testing.T) {
+	inCluster(t, 77, hearsayOnly(), func(c *cluster) {
+		procs := c.bootstrap(20, 1)
+		c.converge(10 * time.Second)
+		for _, subject := range procs {
+			tell(procs, func(p *process) { p.HearAlive(c.t.Context(), subject.Nodes()) })
+		}
+		before := c.callsMade()
+		tell(procs, func(p *process) { p.HearDead(c.t.Context(), procs[0].Nodes()) })
+		if got, want := c.callsMade()-before, c.cfg.Replicas; got != want {
+			c.t.Errorf("got %d RPCs, want %d", got, want)
+		}
+	})
+}

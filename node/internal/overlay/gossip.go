@@ -14,28 +14,30 @@ import (
 // result of the RPC changes a successor list or predecessor. Gossip that is wrong, late or forged therefore costs an
 // RPC, but cannot damage the ring. The ring is also correct without any gossip.
 
-// HearDead handles a gossip report that the server with the given nodes has failed. If no local node points to one of
-// those nodes, HearDead just removes them from the routing table. Otherwise it first verifies the report with an RPC,
-// and then also repairs the finger tables and successor lists.
+// HearDead handles a gossip report that the server with the given nodes has failed. If no local node depends on one of
+// those nodes, HearDead just removes them from the routing and finger tables. Otherwise it first verifies the report with
+// an RPC, and then also repairs the successor lists.
 func (o *Overlay) HearDead(ctx context.Context, nodes []ring.Ref) {
 	if len(nodes) == 0 {
 		return
 	}
 	o.Contacts.setFailed(nodes[0].Addr, true)
-	held, ok := o.firstInUse(nodes)
-	if !ok || held.Addr == o.Address || !o.Ready() {
-		o.Contacts.removeFromRoster(nodes)
-		return
-	}
-	if _, err := o.CallNeighbors(ctx, held); !kv.Dead(err) {
-		return
+	held, verify := o.firstInUse(nodes)
+	verify = verify && held.Addr != o.Address && o.Ready()
+	if verify {
+		if _, err := o.CallNeighbors(ctx, held); !kv.Dead(err) {
+			return
+		}
 	}
 	o.Contacts.removeFromRoster(nodes)
+	if nodes[0].Addr == o.Address {
+		return
+	}
 	for _, n := range o.Nodes {
 		for _, r := range nodes {
 			n.dropFinger(r)
 		}
-		if succs := n.Snap.Load().View.Succs; len(succs) > 0 && slices.Contains(nodes, succs[0]) {
+		if succs := n.Snap.Load().View.Succs; verify && len(succs) > 0 && slices.Contains(nodes, succs[0]) {
 			n.stabilize(ctx)
 		}
 	}
@@ -55,11 +57,17 @@ func (o *Overlay) HearLost(addr string) {
 }
 
 // firstInUse returns one of the given nodes that is a predecessor, successor or finger of a local node.
+//
+// With a complete routing table, only the predecessors and the replicas count. Otherwise a failure would make more than
+// a hundred servers connect. The other successors are corrected by their own predecessors, and a finger costs nothing to
+// replace.
 func (o *Overlay) firstInUse(nodes []ring.Ref) (ring.Ref, bool) {
+	all := !o.Contacts.rosterComplete()
 	for _, n := range o.Nodes {
-		view, fingers := n.Snap.Load().View, n.Fingers()
+		s, fingers := n.Snap.Load(), n.Fingers()
 		for _, r := range nodes {
-			if view.Pred == r || slices.Contains(view.Succs, r) || slices.Contains(fingers, r) {
+			near := s.View.Pred == r || kv.FirstSuccessor(s.View) == r || slices.Contains(s.Group, r)
+			if near || all && (slices.Contains(s.View.Succs, r) || slices.Contains(fingers, r)) {
 				return r, true
 			}
 		}
