@@ -72,10 +72,51 @@ func TestGrowthOfSmallRings(t *testing.T) {
 	}, 12, 48)
 }
 
-// compare measures rings of several sizes.
+// compare measures rings of several sizes, and compares each with the one that has a quarter of its servers.
 func compare(t *testing.T, settings func() host.Config, sizes ...int) {
+	reports := map[int]*report{}
 	for _, size := range sizes {
-		memnet.Run(t, fmt.Sprint(size), func(t *testing.T) { measureRing(t, size, settings) })
+		memnet.Run(t, fmt.Sprint(size), func(t *testing.T) {
+			r := measureRing(t, size, settings)
+			reports[size] = r
+			r.checkLimits(t, size, settings())
+			if small := reports[size/4]; small != nil {
+				r.checkGrowth(t, small)
+			}
+		})
+	}
+}
+
+// checkLimits checks the figures that do not need a second ring.
+func (r *report) checkLimits(t *testing.T, size int, cfg host.Config) {
+	if size <= 50 && cfg.Gossip != host.Off && !cfg.PeerToPeer {
+		atMost(t, "connections of an idle server", r.idle.connections.mean, 85)
+	}
+	atMost(t, "connections after the commands", r.afterCommands.connections.mean, 1.15*r.idle.connections.mean)
+}
+
+// checkGrowth checks the figures against those of a ring with a quarter of the servers.
+func (r *report) checkGrowth(t *testing.T, small *report) {
+	for name, f := range map[string][2]figure{
+		"connections": {small.idle.connections, r.idle.connections},
+		"goroutines":  {small.idle.goroutines, r.idle.goroutines},
+		"RPCs":        {small.idle.rpcs, r.idle.rpcs},
+	} {
+		atMost(t, "growth of the mean idle server's "+name, f[1].mean/f[0].mean, 1.5)
+		atMost(t, "growth of the busiest idle server's "+name, f[1].busiest/f[0].busiest, 2)
+	}
+	if crash, ok := r.costs["crash"]; ok {
+		atMost(t, "growth of the RPCs of a crash", crash.rpcs.total/small.costs["crash"].rpcs.total, 2)
+	}
+}
+
+// atMost logs a figure, and fails the test if it exceeds its limit.
+func atMost(t *testing.T, name string, got, limit float64) {
+	t.Helper()
+	if got <= limit {
+		t.Logf("%s: %.2f", name, got)
+	} else {
+		t.Errorf("%s: got %.2f, want at most %.2f", name, got, limit)
 	}
 }
 
