@@ -30,8 +30,14 @@ func (t *Table) bridges(p *peer) []string {
 // searchBridges returns the servers that a search asks for a bridge to p. If the candidates are arbitrary servers,
 // which are unlikely to know p, it returns only one, because most silent peers have simply stopped. The probes during
 // the outage try the other candidates, if there are further calls to p.
+//
+// A search that another server's search has caused asks only p's neighbors. If each search could involve further
+// servers, one failure would spread through the whole ring.
 func (t *Table) searchBridges(p *peer) []string {
 	candidates := t.ring.Bridges(p.addr)
+	if p.silence != nil && p.silence.suspect {
+		candidates.Addrs = candidates.Addrs[:len(candidates.Addrs)-candidates.Sampled]
+	}
 	found := t.usable(candidates, p)
 	if candidates.Arbitrary && len(found) > 1 {
 		return found[:1]
@@ -90,6 +96,7 @@ func (t *Table) reset(p *peer, how Ending) {
 // Candidates are servers that may reach a peer.
 type Candidates struct {
 	Addrs     []string // the best first
+	Sampled   int      // how many of the last Addrs are a sample of a large ring
 	Arbitrary bool     // Addrs is a small sample, because the peer's neighbors are unknown, as without gossip
 }
 
@@ -113,5 +120,5 @@ func Around(self, peer string, nodes []ring.Ref, others []string) Candidates {
 	if len(others) <= maxBridges {
 		return Candidates{Addrs: append(around, others...)}
 	}
-	return Candidates{Addrs: append(around, others[:fewBridges]...), Arbitrary: len(around) == 0}
+	return Candidates{Addrs: append(around, others[:fewBridges]...), Sampled: fewBridges, Arbitrary: len(around) == 0}
 }

@@ -61,3 +61,19 @@ func TestBridgeDespiteOneSignOfCrash(t *testing.T) {
 		}
 	}
 }
+
+// A server that has only pinged a peer for another server asks only that peer's neighbors for a bridge.
+func TestSearchDoesNotSpread(t *testing.T) {
+	for suspect, want := range map[bool]int{false: 2, true: 1} {
+		n := newNetwork(t, ms)
+		n.bridges, n.sampled = []string{"b", "c"}, 1
+		n.hang("a", true)
+		if suspect {
+			n.Suspect("a")
+		}
+		n.call("a")
+		if n.until("a", down); n.bridged != want {
+			t.Errorf("suspect=%v: got %d probes through bridges, want %d", suspect, n.bridged, want)
+		}
+	}
+}

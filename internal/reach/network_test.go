@@ -19,6 +19,7 @@ type network struct {
 	grace     time.Duration
 	bridges   []string
 	arbitrary bool
+	sampled   int
 
 	silent   map[path]bool // paths that drop everything
 	rejected map[path]bool // paths on which connections fail at once
@@ -48,10 +49,12 @@ func newNetwork(t *testing.T, roundTrip time.Duration) *network {
 		refusing: map[string]bool{}, waiting: map[string]bool{}, received: map[string]int64{},
 	}
 	n.Table = reach.New(reach.Ring{
-		Member:  func(addr string) bool { return slices.Contains(members, addr) },
-		Bridges: func(string) reach.Candidates { return reach.Candidates{Addrs: n.bridges, Arbitrary: n.arbitrary} },
-		Lost:    func(peer string) { n.lost = append(n.lost, peer) },
-		Back:    func(peer string) { n.back = append(n.back, peer) },
+		Member: func(addr string) bool { return slices.Contains(members, addr) },
+		Bridges: func(string) reach.Candidates {
+			return reach.Candidates{Addrs: n.bridges, Sampled: n.sampled, Arbitrary: n.arbitrary}
+		},
+		Lost: func(peer string) { n.lost = append(n.lost, peer) },
+		Back: func(peer string) { n.back = append(n.back, peer) },
 	})
 	n.Attach(n)
 	for _, peer := range members {
