@@ -18,6 +18,7 @@ import (
 	"github.com/chordkv/chord/internal/observe/dash"
 	"github.com/chordkv/chord/internal/observe/eventlog"
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/ring/peertable"
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/access"
@@ -32,6 +33,8 @@ const (
 	gossipCheck = 15 * time.Second
 	// gossipSeeds is how many processes are asked in one round.
 	gossipSeeds = 3
+	// fewMembers is the number of gossip members up to which a server looks for all servers that it has ever known.
+	fewMembers = 16
 	// gossipLeaveTimeout bounds how long a stop waits to meet those who are to hear of it, and how long it tells them.
 	gossipLeaveTimeout = time.Second
 )
@@ -113,14 +116,32 @@ func (c *gossiper) join(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// lost returns the addresses of processes that gossip does not show: those that the ring knows, seeds and
-// remembered ones.
+// lost returns the addresses of the servers that gossip should show, but does not. A server that gossips with few others
+// may be cut off, so it tries all seeds and known addresses. Any other tries only its ring neighbors, or else the whole
+// ring would keep calling a server that has crashed. If two large parts have lost each other, healing merges their rings,
+// which makes their servers neighbors.
 func (c *gossiper) lost(ctx context.Context, g *gossip.Gossip, now time.Time) []string {
-	addrs := address.WithoutGuests(append(c.seeds.Candidates(ctx), c.core.Known()...))
+	addrs := c.neighbors()
+	if len(g.Members()) <= fewMembers {
+		addrs = append(c.seeds.Candidates(ctx), c.core.Known()...)
+	}
+	addrs = address.WithoutGuests(addrs)
 	slices.Sort(addrs)
 	addrs = slices.Compact(addrs)
 	shown := c.shown(g, now)
 	return slices.DeleteFunc(addrs, func(addr string) bool { return addr == c.local.Addr || shown(addr) })
+}
+
+// neighbors returns the addresses of the local virtual nodes' predecessors and successors, with duplicates.
+func (c *gossiper) neighbors() (addrs []string) {
+	for _, n := range c.core.Status().Nodes {
+		for _, r := range append([]ring.Ref{n.View.Pred}, n.View.Succs...) {
+			if r.Addr != "" {
+				addrs = append(addrs, r.Addr)
+			}
+		}
+	}
+	return addrs
 }
 
 // shown returns a function that reports whether gossip shows the process at an address. A process that has just
@@ -272,17 +293,15 @@ func (c *gossiper) leave(failure error, hasLeft bool) {
 func (c *gossiper) meetNeighbors(g *gossip.Gossip) {
 	ctx, cancel := context.WithTimeout(context.Background(), gossipLeaveTimeout)
 	defer cancel()
-	met := map[string]bool{"": true, c.local.Addr: true}
+	met := map[string]bool{c.local.Addr: true}
 	for _, m := range g.Members() {
 		met[m.Addr] = true
 	}
 	var calls sync.WaitGroup
-	for _, n := range c.core.Status().Nodes {
-		for _, r := range append(n.View.Succs, n.View.Pred) {
-			if !met[r.Addr] {
-				met[r.Addr] = true
-				calls.Go(func() { _ = c.meet(ctx, g, r.Addr) }) // it may have stopped, too
-			}
+	for _, addr := range c.neighbors() {
+		if !met[addr] {
+			met[addr] = true
+			calls.Go(func() { _ = c.meet(ctx, g, addr) }) // it may have stopped, too
 		}
 	}
 	calls.Wait()
