@@ -8,9 +8,19 @@ package reach
 func (t *Table) Gossiped(addr string, dead bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if dead || t.peers[addr] != nil {
-		t.peer(addr).reportedDead = dead
+	if !dead && t.peers[addr] == nil {
+		return
 	}
+	p := t.peer(addr)
+	p.reportedDead = dead
+	if t.crashedUnneeded(p) {
+		t.setRoute(p, Route{})
+	}
+}
+
+// crashedUnneeded reports whether an outage can be forgotten, because the peer has crashed and has not been called since.
+func (t *Table) crashedUnneeded(p *peer) bool {
+	return p.route.State == Down && t.crashed(p) && !p.neededSinceVerdict()
 }
 
 // crashed reports whether it is pointless to try bridges to a peer that is down.

@@ -77,3 +77,18 @@ func TestSearchDoesNotSpread(t *testing.T) {
 		}
 	}
 }
+
+func TestCrashedPeerIsNotProbedWithoutNeed(t *testing.T) {
+	for _, reportAfter := range []time.Duration{0, time.Second} {
+		n := newNetwork(t, ms)
+		n.bridges, n.rejected[path{"a", ""}] = nil, true
+		n.call("a")
+		n.run(reportAfter)
+		n.Gossiped("a", true)
+		n.run(3 * time.Second)
+		sent := n.sent
+		if n.run(time.Minute); n.sent > sent {
+			t.Errorf("reported after %v: got %d further probes, want none", reportAfter, n.sent-sent)
+		}
+	}
+}

@@ -104,7 +104,7 @@ func (t *Table) nextRound(p *peer) {
 	pause := max(minPauseSteps*t.step(p), min((now-p.since)/4, maxPause), backoff)
 	pause = min(pause, p.outage.needed+forgetAfter-now)
 	t.after(p, pause, func() {
-		if t.net.Now()-p.outage.needed >= forgetAfter {
+		if t.net.Now()-p.outage.needed >= forgetAfter || t.crashedUnneeded(p) {
 			t.setRoute(p, Route{})
 			return
 		}
