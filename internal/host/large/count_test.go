@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
 
 	"github.com/chordkv/chord/internal/base/network"
@@ -60,22 +61,26 @@ func (c *cluster) read() map[memnet.Host]reading {
 	goroutines := goroutinesByServer(c.t)
 	all := map[memnet.Host]reading{}
 	for _, s := range c.servers {
-		r := reading{
-			rpcs: map[string]float64{}, bytes: float64(s.host.Sent() + s.host.Received()),
-			dials: c.dials.of(s.cfg.Listen), goroutines: goroutines[s.cfg.Listen],
-		}
-		families, err := s.metrics.Gather()
-		if err != nil {
-			c.t.Fatal(err)
-		}
-		for _, f := range families {
-			for _, m := range f.GetMetric() {
-				r.add(f.GetName(), m)
-			}
-		}
+		r := readMetrics(c.t, s.metrics)
+		r.bytes, r.dials, r.goroutines = float64(s.host.Sent()+s.host.Received()), c.dials.of(s.cfg.Listen), goroutines[s.cfg.Listen]
 		all[s.host] = r
 	}
 	return all
+}
+
+// readMetrics returns the RPCs and connections of the servers that publish their metrics in a registry.
+func readMetrics(t *testing.T, metrics *prometheus.Registry) reading {
+	families, err := metrics.Gather()
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := reading{rpcs: map[string]float64{}}
+	for _, f := range families {
+		for _, m := range f.GetMetric() {
+			r.add(f.GetName(), m)
+		}
+	}
+	return r
 }
 
 func (r *reading) add(name string, m *dto.Metric) {

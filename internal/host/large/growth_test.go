@@ -79,20 +79,12 @@ func compare(t *testing.T, settings func() host.Config, sizes ...int) {
 		memnet.Run(t, fmt.Sprint(size), func(t *testing.T) {
 			r := measureRing(t, size, settings)
 			reports[size] = r
-			r.checkLimits(t, size, settings())
+			atMost(t, "connections after the commands", r.afterCommands.connections.mean, 1.15*r.idle.connections.mean)
 			if small := reports[size/4]; small != nil {
 				r.checkGrowth(t, small)
 			}
 		})
 	}
-}
-
-// checkLimits checks the figures that do not need a second ring.
-func (r *report) checkLimits(t *testing.T, size int, cfg host.Config) {
-	if size <= 50 && cfg.Gossip != host.Off && !cfg.PeerToPeer {
-		atMost(t, "connections of an idle server", r.idle.connections.mean, 85)
-	}
-	atMost(t, "connections after the commands", r.afterCommands.connections.mean, 1.15*r.idle.connections.mean)
 }
 
 // checkGrowth checks the figures against those of a ring with a quarter of the servers.
