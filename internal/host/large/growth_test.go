@@ -97,6 +97,13 @@ func (r *report) checkGrowth(t *testing.T, small *report) {
 		atMost(t, "growth of the mean idle server's "+name, f[1].mean/f[0].mean, 1.5)
 		atMost(t, "growth of the busiest idle server's "+name, f[1].busiest/f[0].busiest, 2)
 	}
+	for _, command := range commands {
+		if cost, ok := r.costs[command.name]; ok {
+			// The background tasks do not run at an even rate, so subtracting them leaves a few RPCs of either sign.
+			noise := 3 + r.idle.rpcs.mean*commandTime.Seconds()/r.idle.seconds/4
+			atMost(t, "RPCs per server of "+command.name, cost.rpcs.mean, 1.5*max(small.costs[command.name].rpcs.mean, 0)+noise)
+		}
+	}
 	if crash, ok := r.costs["crash"]; ok {
 		atMost(t, "growth of the RPCs of a crash", crash.rpcs.total/small.costs["crash"].rpcs.total, 2)
 	}
