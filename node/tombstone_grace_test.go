@@ -224,3 +224,26 @@ func TestRetainedTombstonesAreKeptLonger(t *testing.T) {
 		c.wantTombstones("after the retention", 0)
 	})
 }
+
+// With gossip, a server asks a distant successor for its grace period only once, and again when that server restarts.
+func TestGraceOfRestartedSuccessor(t *testing.T) {
+	inCluster(t, 2, rareSweeps(), func(c *cluster) {
+		procs := c.bootstrap(6, 1)
+		c.converge(time.Minute)
+		for _, subject := range procs {
+			tell(procs, func(p *process) { p.HearAlive(c.t.Context(), subject.Nodes()) })
+		}
+		c.deleteKeys(procs[0], "key", 40)
+		time.Sleep(2 * time.Minute)
+
+		last := procs[5]
+		c.kill(last)
+		last.id.Incarnation++
+		c.cfg.TombstoneGrace = time.Hour
+		restarted := c.restart(last.id, last.addr, last.store)
+		c.eventually(time.Minute, func() error { return restarted.Join(c.t.Context(), []string{procs[0].addr}) })
+		tell(procs[:5], func(p *process) { p.HearAlive(c.t.Context(), last.Nodes()) })
+		time.Sleep(6 * time.Minute)
+		c.wantTombstones("after the restart", 3*40)
+	})
+}

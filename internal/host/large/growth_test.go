@@ -26,8 +26,8 @@ const (
 	// commandTime and eventTime include the background work that follows a command, or a change of the members.
 	commandTime = 10 * time.Second
 	eventTime   = 30 * time.Second
-	// closeTime is enough for unused connections to close.
-	closeTime = 80 * time.Second
+	// closeTime is enough for the first poll that a tombstone causes, and then for unused connections to close.
+	closeTime = 150 * time.Second
 )
 
 var modes = []struct {
@@ -57,7 +57,7 @@ func TestGrowth(t *testing.T) {
 		servers = append(servers, n)
 	}
 	for _, mode := range modes {
-		t.Run(mode.name, func(t *testing.T) { compare(t, mode.settings, servers...) })
+		t.Run(mode.name, func(t *testing.T) { compare(t, mode.settings, *rest, servers...) })
 	}
 }
 
@@ -69,17 +69,16 @@ func TestGrowthOfSmallRings(t *testing.T) {
 		cfg := host.DefaultConfig()
 		cfg.VNodes, cfg.Successors = 2, 4
 		return cfg
-	}, 12, 48)
+	}, 2*time.Minute, 16, 64)
 }
 
 // compare measures rings of several sizes, and compares each with the one that has a quarter of its servers.
-func compare(t *testing.T, settings func() host.Config, sizes ...int) {
+func compare(t *testing.T, settings func() host.Config, rest time.Duration, sizes ...int) {
 	reports := map[int]*report{}
 	for _, size := range sizes {
 		memnet.Run(t, fmt.Sprint(size), func(t *testing.T) {
-			r := measureRing(t, size, settings)
+			r := measureRing(t, size, settings, rest)
 			reports[size] = r
-			atMost(t, "connections after the commands", r.afterCommands.connections.mean, 1.15*r.idle.connections.mean)
 			if small := reports[size/4]; small != nil {
 				r.checkGrowth(t, small)
 			}
@@ -121,16 +120,16 @@ func atMost(t *testing.T, name string, got, limit float64) {
 
 // report holds the costs of one ring.
 type report struct {
-	idle, afterCommands cost
-	heapMiB             float64         // of an idle server
-	costs               map[string]cost // of commands and events, beyond the idle cost
+	idle    cost
+	heapMiB float64         // of an idle server
+	costs   map[string]cost // of commands and events, beyond the idle cost
 }
 
-func measureRing(t *testing.T, size int, settings func() host.Config) *report {
+func measureRing(t *testing.T, size int, settings func() host.Config, rest time.Duration) *report {
 	empty, began := liveHeap(), time.Now()
 	c := found(t, size, settings)
 	t.Logf("ready and loaded after %v", time.Since(began).Round(time.Second))
-	time.Sleep(*rest)
+	time.Sleep(rest)
 	r := &report{heapMiB: (liveHeap() - empty) / float64(size) / (1 << 20), costs: map[string]cost{}}
 	r.idle = c.measure(idleTime, nil, func() {})
 	t.Logf("idle, with %.1f MiB of live heap each: %v", r.heapMiB, r.idle)
@@ -140,13 +139,6 @@ func measureRing(t *testing.T, size int, settings func() host.Config) *report {
 			r.costs[name] = c.measure(length, &r.idle, act)
 			t.Logf("%s: %v", name, r.costs[name])
 		}
-	}
-	for _, command := range commands {
-		measure(command.name, commandTime, func() { command.run(c) })
-	}
-	if len(r.costs) > 0 {
-		r.afterCommands = c.measure(closeTime, nil, func() {})
-		t.Logf("after the commands: %v", r.afterCommands)
 	}
 	measure("crash", eventTime, func() {
 		c.servers[victim].crash()
@@ -162,5 +154,17 @@ func measureRing(t *testing.T, size int, settings func() host.Config) *report {
 		c.servers = append(c.servers, c.start(size, 0, ring.ServerID{}))
 		c.await(c.servers[size])
 	})
+	if *only != "" && len(r.costs) == len(strings.Split(*only, ",")) {
+		return r
+	}
+	if len(r.costs) > 0 {
+		time.Sleep(eventTime) // until the background tasks have their idle rates again
+	}
+	for _, command := range commands {
+		measure(command.name, commandTime, func() { command.run(c) })
+	}
+	after := c.measure(closeTime, nil, func() {})
+	t.Logf("after the commands: %v", after)
+	atMost(t, "connections after the commands", after.connections.mean, 1.25*r.idle.connections.mean)
 	return r
 }

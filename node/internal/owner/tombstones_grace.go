@@ -33,18 +33,15 @@ func (o *Owner) pollGrace(ctx context.Context) *gracePoll {
 			addrs = append(addrs, m.Addr)
 		}
 	}
+	p := &gracePoll{grace: o.Config.TombstoneGrace, began: o.Runtime.Now()}
 	adapts := o.Config.AdaptsTombstoneGrace()
 	if adapts {
-		for _, n := range o.Nodes {
-			for _, r := range n.Snap.Load().Neighbors() {
-				addrs = append(addrs, r.Addr)
-			}
-		}
+		unknown, longest := o.neighborGraces()
+		addrs, p.grace = append(addrs, unknown...), max(p.grace, longest)
 	}
 	slices.Sort(addrs)
 	addrs = slices.DeleteFunc(slices.Compact(addrs), func(addr string) bool { return addr == "" || addr == o.Address })
 
-	p := &gracePoll{grace: o.Config.TombstoneGrace, began: o.Runtime.Now()}
 	responses := make([]kv.Granted, len(addrs))
 	o.Runtime.Gather(len(addrs), func(i int) (err error) {
 		responses[i], err = o.replica.CallProbe(ctx, kv.Member{Addr: addrs[i]})
@@ -54,7 +51,9 @@ func (o *Owner) pollGrace(ctx context.Context) *gracePoll {
 			p.responded = append(p.responded, responses[i].Member)
 			p.threatened = p.threatened || responses[i].Headroom.Threatened
 			if adapts {
-				p.grace = max(p.grace, cmp.Or(responses[i].TombstoneGrace, kv.FormerTombstoneGrace))
+				grace := cmp.Or(responses[i].TombstoneGrace, kv.FormerTombstoneGrace)
+				o.graces.set(addrs[i], grace)
+				p.grace = max(p.grace, grace)
 			}
 		}
 		return false
@@ -62,6 +61,30 @@ func (o *Owner) pollGrace(ctx context.Context) *gracePoll {
 	p.ended = o.Runtime.Now()
 	o.polled.Store(p)
 	return p
+}
+
+// neighborGraces returns the ring neighbors that must be asked for their grace period, and the longest period of the
+// others. Asking all successors in every poll would keep a server connected to more than a hundred others. If gossip
+// reports their restarts, each is therefore asked only once.
+func (o *Owner) neighborGraces() (unknown []string, longest time.Duration) {
+	var addrs []string
+	for _, n := range o.Nodes {
+		for _, r := range n.Snap.Load().Neighbors() {
+			addrs = append(addrs, r.Addr)
+		}
+	}
+	known := o.graces.retain(addrs)
+	if _, gossips := o.ring.PresumedView(o.Nodes[0].Self.ID); !gossips {
+		return addrs, 0
+	}
+	for _, addr := range addrs {
+		if grace, ok := known[addr]; ok {
+			longest = max(longest, grace)
+		} else {
+			unknown = append(unknown, addr)
+		}
+	}
+	return unknown, longest
 }
 
 // TombstoneGrace returns the grace period that is in effect, or 0 if tombstones are kept forever.
