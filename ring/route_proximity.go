@@ -41,7 +41,8 @@ func (s *State) cheapest(x ID, avoid func(ID) bool, toll Toll) []Ref {
 			if cost == 0 {
 				cost = usual
 			}
-			best = insertCandidate(best, candidate{n, cost + laterHopWeight*usual*hops(Distance(n.ID, x))})
+			// The conversion prevents a fused multiply-add, with which the route would depend on the processor.
+			best = insertCandidate(best, candidate{n, cost + float64(laterHopWeight*usual*hops(Distance(n.ID, x)))})
 		}
 	}
 	nodes := make([]Ref, len(best))
@@ -102,6 +103,6 @@ func (s *State) hopEstimator() func(distance ID) float64 {
 		fraction, exponent := math.Frexp(times)
 		// This approximates log2(times) by linear interpolation between powers of two.
 		doublings := float64(exponent) + 2*fraction - 2
-		return justBeyond + perDoubling*doublings
+		return justBeyond + float64(perDoubling*doublings) // not fused, as in cheapest
 	}
 }

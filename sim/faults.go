@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"math"
 	"slices"
 	"strconv"
 	"time"
@@ -138,7 +139,7 @@ func (r *runner) endFaults() {
 func (r *runner) victims(f Fault, rng *Rand) []*Host {
 	count := f.Count
 	if f.Share > 0 {
-		count = max(1, int(f.Share*float64(len(r.members))+0.5))
+		count = max(1, int(math.Round(f.Share*float64(len(r.members)))))
 	}
 	var hosts []*Host
 	switch {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"strconv"
 	"strings"
@@ -152,9 +153,9 @@ func (h *healing) divide() {
 	h.out.Sides = make([]healSide, len(h.shares))
 	end := 0.0
 	for side, share := range h.shares {
-		begin := int(end*float64(len(hosts)) + 0.5)
+		begin := int(math.Round(end * float64(len(hosts))))
 		end += share
-		h.sides[side] = hosts[begin:min(len(hosts), int(end*float64(len(hosts))+0.5))]
+		h.sides[side] = hosts[begin:min(len(hosts), int(math.Round(end*float64(len(hosts)))))]
 		for _, host := range h.sides[side] {
 			h.part[host.Number()] = side
 		}
