@@ -15,18 +15,15 @@ type faultState struct {
 	slowDisks  []*slowness
 	stalls     []*slowness
 	downgrades []*slowness
-	loss       []*override
-	duplicate  []*override
-	late       []*override
+	loss       []*float64 // probabilities that override the network's
+	duplicate  []*float64
+	late       []*float64
 	clocks     []*clockFault
 	ends       []*func() // of all that is under way
 	unbearable int       // faults under way that suspend Checks.Serves
 
 	corruptions []func() // inject the corrupt blocks that wait for a recovery
 }
-
-// override is a probability for all messages that holds instead of the network's.
-type override struct{ probability float64 }
 
 // slowness is a set of hosts whose messages, or synced writes, take longer.
 type slowness struct {
@@ -172,11 +169,20 @@ func (r *runner) remaining() []int {
 	return numbers
 }
 
+// during adds a fault to a list of those under way, and returns the function that removes it. It calls changed after
+// each of the two.
+func during[T any](list *[]*T, fault *T, changed func()) (end func()) {
+	*list = append(*list, fault)
+	changed()
+	return func() {
+		*list = slices.DeleteFunc(*list, func(other *T) bool { return other == fault })
+		changed()
+	}
+}
+
 // stall keeps the programs that run on hosts from finishing.
 func (r *runner) stall(f injection) func() {
-	s := &slowness{hosts: f.hosts}
-	r.faults.stalls = append(r.faults.stalls, s)
-	return func() { r.faults.stalls = slices.DeleteFunc(r.faults.stalls, func(o *slowness) bool { return o == s }) }
+	return during(&r.faults.stalls, &slowness{hosts: f.hosts}, func() {})
 }
 
 func (r *runner) stalled(h *Host) bool {
@@ -210,18 +216,14 @@ func (r *runner) duplicate(f injection) func() {
 	return setOverride(&r.faults.duplicate, f.Probability, r.s.Network.Duplicate, r.w.Net().SetDuplicate)
 }
 
-func setOverride(all *[]*override, probability, normal float64, set func(p float64)) func() {
-	o := &override{probability}
-	*all = append(*all, o)
-	set(probability)
-	return func() {
-		*all = slices.DeleteFunc(*all, func(p *override) bool { return p == o })
+func setOverride(all *[]*float64, probability, normal float64, set func(p float64)) func() {
+	return during(all, &probability, func() {
 		if n := len(*all); n > 0 {
-			set((*all)[n-1].probability)
+			set(*(*all)[n-1])
 		} else {
 			set(normal)
 		}
-	}
+	})
 }
 
 // slow makes the messages of hosts take longer.
@@ -256,7 +258,7 @@ func (r *runner) slowDown(all *[]*slowness, by float64, hosts []*Host, set func(
 	if len(hosts) == 0 {
 		hosts = slices.Clone(r.w.Hosts())
 	}
-	update := func() {
+	return during(all, &slowness{hosts, by}, func() {
 		for _, h := range hosts {
 			factor := 1.0
 			for _, s := range *all {
@@ -266,14 +268,7 @@ func (r *runner) slowDown(all *[]*slowness, by float64, hosts []*Host, set func(
 			}
 			set(h, factor)
 		}
-	}
-	s := &slowness{hosts, by}
-	*all = append(*all, s)
-	update()
-	return func() {
-		*all = slices.DeleteFunc(*all, func(q *slowness) bool { return q == s })
-		update()
-	}
+	})
 }
 
 // pause makes processes stand still.
@@ -326,12 +321,7 @@ func (r *runner) setClocks(f injection) func() {
 		f.hosts = slices.Clone(r.w.Hosts())
 	}
 	c := &clockFault{hosts: f.hosts, began: r.w.Now(), offset: f.Offset, drift: f.Drift}
-	r.faults.clocks = append(r.faults.clocks, c)
-	r.updateClocks(f.hosts)
-	return func() {
-		r.faults.clocks = slices.DeleteFunc(r.faults.clocks, func(o *clockFault) bool { return o == c })
-		r.updateClocks(f.hosts)
-	}
+	return during(&r.faults.clocks, c, func() { r.updateClocks(f.hosts) })
 }
 
 // updateClocks corrects the clocks of hosts, and then applies all current faults in order.

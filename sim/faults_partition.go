@@ -27,12 +27,7 @@ func (r *runner) partition(f injection) func() {
 	}
 	p.fillEmptyParts(r.members)
 	p.fillEmptyParts(r.remaining()) // if there are fewer members than parts
-	r.faults.partitions = append(r.faults.partitions, p)
-	r.regroup()
-	return func() {
-		r.faults.partitions = slices.DeleteFunc(r.faults.partitions, func(q *partition) bool { return q == p })
-		r.regroup()
-	}
+	return during(&r.faults.partitions, p, r.regroup)
 }
 
 // draw returns the part of a host: 0 if the parts have no shares, because they were made of the hosts that were hit.

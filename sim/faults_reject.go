@@ -11,11 +11,9 @@ const rejectDelay = time.Millisecond
 // reject puts hosts behind a firewall that refuses their connections to all other hosts, like the kill switch of a
 // VPN. To these hosts, the other servers seem to have stopped. Calls in the opposite direction get no response.
 func (r *runner) reject(f injection) func() {
-	n, heal := &r.w.net, r.partition(f)
-	wall := &firewall{inside: f.hosts}
-	n.firewalls = append(n.firewalls, wall)
+	heal, open := r.partition(f), during(&r.w.net.firewalls, &firewall{inside: f.hosts}, func() {})
 	return func() {
-		n.firewalls = slices.DeleteFunc(n.firewalls, func(other *firewall) bool { return other == wall })
+		open()
 		heal()
 	}
 }

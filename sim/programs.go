@@ -49,11 +49,7 @@ func (r *runner) installRunner(h *Host) {
 // downgrade makes hosts write data format 7, or all hosts if none is given. In chordd, too, the servers of a ring
 // change the format at different times.
 func (r *runner) downgrade(f injection) func() {
-	d := &slowness{hosts: f.hosts}
-	r.faults.downgrades = append(r.faults.downgrades, d)
-	return func() {
-		r.faults.downgrades = slices.DeleteFunc(r.faults.downgrades, func(other *slowness) bool { return other == d })
-	}
+	return during(&r.faults.downgrades, &slowness{hosts: f.hosts}, func() {})
 }
 
 // downgraded reports whether a downgrade affects a host now.
