@@ -95,7 +95,7 @@ var mutants = []mutant{
 	{node: "newcomers-witness", scenario: "rough", seed: 19, check: sim.CheckAnswers},
 
 	// Senders and deadlines.
-	{sender: "sender-forgets-unknown", scenario: "commands", seed: 3, check: sim.CheckRefused},
+	{sender: "sender-forgets-unknown", scenario: "commands", seed: 5, check: sim.CheckRefused},
 	{sender: "sender-resends-anew", scenario: "commands", seed: 3, check: sim.CheckOnce},
 	{node: "deadline-ignored", scenario: "late-requests", seed: 19, check: sim.CheckLate},
 	{node: "deadline-ignored", scenario: "late-in-paused", seed: 1, check: sim.CheckLate},
@@ -141,17 +141,17 @@ var mutants = []mutant{
 	{node: "ack-early", scenario: "offline-rough", seed: 1, check: "QuorumKept"}, // the ring's version falls
 
 	// Corrupt disks.
-	{node: "damaged-owner-reads", scenario: "corruption", seed: 311, check: sim.CheckAnswers},
+	{node: "damaged-owner-reads", scenario: "corruption", seed: 416, check: sim.CheckAnswers},
 	{node: "damaged-certifies", scenario: "corruption-early", seed: 51, check: sim.CheckCopies},
 	{node: "damaged-votes", scenario: "corruption", seed: 1, check: sim.CheckCopies},
 
 	// Deltas.
-	{node: "delta-unchecked", scenario: "commands", seed: 10, check: sim.CheckValue},
+	{node: "delta-unchecked", scenario: "commands", seed: 49, check: sim.CheckValue},
 
 	// Near reads.
 	{node: "near-minority", scenario: "reads", seed: 1, check: sim.CheckAnswers},
 	{node: "near-any-version", scenario: "reads", seed: 1, check: sim.CheckAnswers},
-	{node: "near-promised", scenario: "reads", seed: 170, check: sim.CheckAnswers},
+	{node: "near-promised", scenario: "reads", seed: 200, check: sim.CheckAnswers},
 	{node: "near-expired", scenario: "skewed-expiry", seed: 1, check: sim.CheckExpiry},
 	{node: "near-expiry-unasked", scenario: "skewed-expiry", seed: 1, check: sim.CheckExpiry},
 
@@ -166,7 +166,7 @@ var mutants = []mutant{
 	{node: "receipts-ignored", scenario: "failover", seed: 7, check: sim.CheckQueue},
 	{node: "receipts-dropped", scenario: "commands", seed: 1, check: sim.CheckOnce},
 	{node: "floor-ignored", scenario: "commands", seed: 1, check: sim.CheckOnce},
-	{node: "messages-overlap", scenario: "commands", seed: 7, check: sim.CheckOnce},
+	{node: "messages-overlap", scenario: "commands", seed: 11, check: sim.CheckOnce},
 	{node: "canceled-unwritten", scenario: "busy-tag", seed: 23, check: sim.CheckOnce},
 	{node: "program-reads-underway", scenario: "commands", seed: 8, check: sim.CheckQueue},
 	{node: "retry-unrecorded", scenario: "late-pops", seed: 10, check: sim.CheckOnce},
