@@ -147,7 +147,8 @@ func (r *runner) victims(f Fault, rng *Rand) []*Host {
 			}
 		}
 	case f.Group > 0:
-		hosts = r.group(f.Group)
+		replaced := func(h *Host) bool { return r.hosts[h.Number()].epoch > 0 && r.goneForGood(h.Number()) }
+		hosts = slices.DeleteFunc(r.group(f.Group), replaced) // their absence would count as a gap
 	case count > 0:
 		kind := f.kind()
 		if kind.spares > 0 {

@@ -140,15 +140,18 @@ func TestInstrumentRefusesBadClasses(t *testing.T) {
 
 // The second crash is at the end of the warm-up, and counts.
 func TestInstrumentReplacementKeepsItsZone(t *testing.T) {
-	wantFormulas(t, `
+	res := wantFormulas(t, `
 nodes: 6
 groups: 3
 zones: true
 warmup: 20s
 duration: 25s
-faults: [{kind: crash, at: 5s, for: 5s, group: 3, return: new}, {kind: crash, at: 20s, group: 1}]
+faults: [{kind: crash, at: 5s, for: 5s, group: 3, return: new}, {kind: crash, at: 20s, group: 3}]
 workload: [{op: put, rate: 1, keys: 30, preload: 2s}]
 `, formula{"crashes", 2, 0}, formula{"keys_unavailable", 0, 0})
+	if gaps := experiment.OfRun(res, nil).Gaps; len(gaps) > 0 {
+		t.Errorf("got the gaps %q", gaps)
+	}
 }
 
 func TestInstrumentTraceSetsNodes(t *testing.T) {
