@@ -60,7 +60,8 @@ type Replayer struct {
 	begun, complete atomic.Uint32
 	last            atomic.Pointer[pass] // the last pass that has ended, or nil
 	busy            atomic.Bool          // a pass or Discard is running
-	// The copies from AddInherited. A restart forgets them, which can only leave more conflicts.
+	// The numbers of the copies that AddInherited has written. After a restart they count as ordinary copies, which is
+	// safe, but can keep values as conflicts that could have been dropped.
 	inherited atomic.Pointer[[]uint32]
 
 	built  map[node.Version]built // by the version of the source; only passes use it

@@ -45,9 +45,10 @@ func Anchored(previous, next kv.History, election uint64) kv.History {
 	return first + next[len(first):]
 }
 
-// Shortened returns the History of a new tombstone, which a peer may keep for years. It retains the writes from the
-// Version.Time recent on, whose requests may still be retried, and the write before them, at which the search for a
-// request ends. That includes the deleted value. The oldest outcome gets the anchor, as in Anchored.
+// Shortened returns the History of a new tombstone, which a peer may keep for years. It retains every write whose
+// Version.Time is at least recent, because its request may still be retried. It also retains the write before those,
+// which ends the search for a request, and always retains the write of the deleted value. As in Anchored, the oldest
+// retained outcome carries the anchor.
 func Shortened(h kv.History, recent, election uint64) kv.History {
 	anchor, found := anchorOf(h)
 	from := 0

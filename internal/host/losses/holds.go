@@ -8,9 +8,10 @@ import (
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 )
 
-// A hold is an entry that reports no loss. It says that a peer keeps a chunked value as a conflict, and so keeps
-// "chord gc-chunks" from deleting that value's blocks, however long the peer is away. A possible loss does that too,
-// but it ends with the replay, and the conflict of an offline write comes with none.
+// An open entry keeps "chord gc-chunks" from deleting blocks. A peer that keeps a chunked value as a conflict needs that
+// protection for as long as it keeps the value. The entry of a forced election cannot provide it, because that entry ends
+// with the replay, and an offline write has no such entry. The peer therefore opens a hold, which is an entry that
+// reports no loss.
 
 // IsHold reports whether an entry is a hold. A hold awaits one disk, but names no election.
 func IsHold(e *chordv1.ForcedElection) bool {

@@ -49,7 +49,8 @@ func (r *Reader) Run(ctx context.Context, db Database, flush func(context.Contex
 	}
 }
 
-// Settle lets the next Refresh end a suspension, unless a change is running. It is for callers that do not use Run.
+// Settle flushes the database after a suspension, so that the next Refresh can resume direct reads. It does nothing while
+// a change that has called Suspend is still running. Run calls it, so only callers that do not use Run need to.
 func (r *Reader) Settle(ctx context.Context, flush func(context.Context) error) error {
 	before := r.suspended()
 	if before.running > 0 || before.events == r.settled {
