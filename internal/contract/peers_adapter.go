@@ -34,14 +34,20 @@ type RPCPeers interface {
 	Public() kv.Peers
 	// AskCallBack asks the server at addr to connect to this server. An error means that the outcome is unknown.
 	AskCallBack(ctx context.Context, addr string) (CallBack, error)
+	// Refuses reports whether the machine of the server at addr refuses a direct connection.
+	Refuses(ctx context.Context, addr string) bool
 }
 
 // CallBack is the outcome of another server's attempt to connect to this server.
 type CallBack struct {
 	Failure string // empty after a success
 	Source  string // the IP address from which that server sees this server's connections come
+	Alias   string // where it has reached this server, if the tested address has failed
 
-	PeerToPeer, KnowsGuests bool // as in that server's kv.Hello
+	// As in that server's kv.Hello.
+	Addr                    string
+	Nodes                   []ring.Ref
+	PeerToPeer, KnowsGuests bool
 }
 
 // peersAdapter completes an application's transport. That transport may wrap ours, and must then still see every RPC,

@@ -242,7 +242,7 @@ func (s *secretSource) fetchSecrets(ctx context.Context) ([]access.Secret, error
 			s.log.Info().Err(err).Strs("join", seeds).Msg("cannot authenticate with the ring yet; retrying")
 		})
 		if !sleepFor(ctx, enterRetry) {
-			return nil, fmt.Errorf("no member of the ring accepted this server's join token; check that a server runs at the --join address, and that no firewall or NAT blocks its port: %w", err)
+			return nil, fmt.Errorf("no member of the ring accepted this server's join token; check that a server runs at the --join address, and that no firewall or NAT blocks its port (from its own network, try its local address): %w", err)
 		}
 	}
 }

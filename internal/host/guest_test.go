@@ -108,7 +108,7 @@ func (r *resident) launch() *resident {
 	r.here = nil
 	r.mu.Unlock()
 	o := Options{
-		Log: zerolog.New(r.laptop).With().Timestamp().Logger().Level(zerolog.InfoLevel), machine: r.laptop, TuneStore: smallStore,
+		Log: zerolog.New(r.laptop).With().Timestamp().Logger().Level(zerolog.InfoLevel), Machine: r.laptop, TuneStore: smallStore,
 		LastChance: r.lastChance, id: r.id,
 		AsPeer: func(c Config, _ *node.PeerSettings) Config {
 			c.PeerToPeer = true

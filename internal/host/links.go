@@ -14,24 +14,22 @@ import (
 // those that take locks of the server run in the background.
 func (p *process) newReach() *reach.Table {
 	view := &gossipView{members: func() []gossip.Member { return p.gossiper.alive() }}
-	// A guest needs bridges before it knows the ring's members, because a member in a relay's home may have a private
-	// address. That member finds out only after the guest has joined.
-	joinsAsGuest := func() bool { return p.options.place.Role.IsGuest() && !p.core.Ready() }
+	peer := p.cfg.PeerToPeer || p.options.place.Role.IsGuest() // a new guest has yet to adopt the setting
 	return reach.New(reach.Ring{
 		// The ring protocol remembers only a few dozen addresses.
 		Member: func(addr string) bool {
-			if joinsAsGuest() {
-				return true
-			}
 			return slices.Contains(p.core.Known(), addr) || addr != p.local.Addr && view.lists(addr)
 		},
-		Bridges: func(peer string) reach.Candidates {
+		// Peers must be able to join across a broken link. A member in a home may also have a private address, and finds out
+		// only after a peer outside has joined.
+		MayJoin: func(addr string) bool { return peer && addr != p.local.Addr && !slices.Contains(p.cfg.Join, addr) },
+		Bridges: func(to string) reach.Candidates {
 			recent := address.WithoutGuests(p.core.Known()) // a guest reaches no server that its relay does not
 			slices.Reverse(recent)
-			if joinsAsGuest() {
+			if peer && !p.core.Ready() {
 				recent = append(recent, address.WithoutGuests(p.seeds.Cached())...)
 			}
-			return reach.Around(p.local.Addr, peer, view.positions(), recent)
+			return reach.Around(p.local.Addr, to, view.positions(), recent)
 		},
 		Lost: func(addr string) { p.live.Go(func() { p.connectionLost(addr) }) },
 		Back: func(addr string) { p.live.Go(func() { p.connectionBack(addr) }) },

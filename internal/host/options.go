@@ -66,12 +66,13 @@ type Options struct {
 	TuneStore func(*store.PebbleOptions)
 	Running   func(kill func(), records *store.Pebble)
 
+	Machine address.Machine // for tests; Run replaces nil with the operating system
+
 	Lab       *Lab              // the Lab that contains the server, if any
 	capacity  *store.Capacity   // shared by all in-memory servers of a Ring
 	processes int               // servers that share this program's memory and open files
 	ringStop  context.Context   // ends when the whole Ring stops; nil outside a Ring
 	id        ring.ServerID     // for a server that has no ID yet; zero means a random one
-	machine   address.Machine   // Run replaces nil with the operating system
 	place     address.Placement // set by Run
 	walkTime  time.Duration     // replaces maxWalkTime if it is not zero
 

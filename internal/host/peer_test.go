@@ -93,7 +93,7 @@ func newLaptop(t *testing.T, ip string, join ...string) *laptop {
 }
 
 func (l *laptop) start() *laptop {
-	o := Options{Log: zerolog.New(l).Level(zerolog.InfoLevel), machine: l, AsPeer: l.asPeer, TuneStore: smallStore, Ready: func(here *rpc.Here) {
+	o := Options{Log: zerolog.New(l).Level(zerolog.InfoLevel), Machine: l, AsPeer: l.asPeer, TuneStore: smallStore, Ready: func(here *rpc.Here) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.ready = append(l.ready, hostOf(here.Addr))

@@ -36,8 +36,8 @@ func Run(stop, now context.Context, cfg Config, o Options) error {
 	if o.id == (ring.ServerID{}) {
 		o.id = firstID(cfg)
 	}
-	if o.machine == nil {
-		o.machine = address.System{}
+	if o.Machine == nil {
+		o.Machine = address.System{}
 	}
 	settings := func() address.Settings {
 		s := cfg.addresses()
@@ -48,7 +48,7 @@ func Run(stop, now context.Context, cfg Config, o Options) error {
 	// Bound: the loop ends with stop.
 	for over := false; ; {
 		var placed bool
-		if o.place, placed = address.Choose(stop, settings(), o.machine, o.place, o.Log); !placed {
+		if o.place, placed = address.Choose(stop, settings(), o.Machine, o.place, o.Log); !placed {
 			return nil
 		}
 		p, err := startProcess(stop, cfg.at(o.place), o, over)

@@ -60,6 +60,9 @@ const DrainTime = time.Second
 type Ring struct {
 	// Member reports whether an address belongs to a server of the ring.
 	Member func(addr string) bool
+	// MayJoin reports whether an address that is not known to be a member's may be that of a joining server, or of a member
+	// while this server joins. A broken link to such an address is bridged too. MayJoin may be nil.
+	MayJoin func(addr string) bool
 	// Bridges returns other servers that may reach the peer; see Around.
 	Bridges func(peer string) Candidates
 	// Lost is called when calls to the peer begin to fail at once.

@@ -83,15 +83,15 @@ func (t *Table) Route(addr string) Route {
 	return Route{}
 }
 
-// Bridges reports whether this server may act as a bridge to addr. It may if addr is a member of the ring that this
-// server calls directly. As a result, only the caller chooses a route, and a bridge never connects to a host outside
-// the ring.
+// Bridges reports whether this server may act as a bridge to addr. It may if addr may be a member of the ring that this
+// server calls directly. As a result, only the caller chooses a route, and a bridge carries no connection to a host
+// outside the ring, because it first greets the destination.
 func (t *Table) Bridges(addr string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	p := t.peers[addr]
 	if p == nil {
-		return t.ring.Member(addr)
+		return t.mayBeMember(addr)
 	}
 	return p.route.State == Direct && t.member(p)
 }
@@ -137,7 +137,11 @@ func (t *Table) forgetUnused(now time.Duration) {
 
 // member reports whether p is a server of the ring. Other addresses, such as seeds that have never answered, get no
 // verdict, so that their callers see the real error.
-func (t *Table) member(p *peer) bool { return p.roundTrip > 0 || t.ring.Member(p.addr) }
+func (t *Table) member(p *peer) bool { return p.roundTrip > 0 || t.mayBeMember(p.addr) }
+
+func (t *Table) mayBeMember(addr string) bool {
+	return t.ring.Member(addr) || t.ring.MayJoin != nil && t.ring.MayJoin(addr)
+}
 
 // indirect returns the peers that are not called directly. They are sorted, so that simulations are deterministic.
 func (t *Table) indirect() []*peer {

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chordkv/chord/internal/base/network"
 	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/observe/doctor"
 	"github.com/chordkv/chord/internal/reach"
@@ -71,9 +72,10 @@ func (w *Watcher) watchDialable(ctx context.Context) error {
 	if w.Place.Role.IsGuest() {
 		return nil
 	}
+	// A late server waits longer, because each check costs the others two handshakes.
 	// Bound: the loop ends with ctx.
 	for pause := minDialCheck; ; {
-		if err := w.Live.Sleep(ctx, pause); err != nil {
+		if err := w.Live.Sleep(ctx, pause+4*w.Local.Internal(contract.InModule{}).Lateness().Grace("")); err != nil {
 			return nil
 		}
 		if !w.shutOut() {
@@ -82,13 +84,16 @@ func (w *Watcher) watchDialable(ctx context.Context) error {
 			continue
 		}
 		pause = min(2*pause, maxDialCheck)
-		attempts := w.callBacks(ctx, witnesses(w.Seeds.Candidates(ctx)))
+		attempts := w.testAddress(ctx, w.Seeds.Candidates(ctx))
 		change, refusal := w.seekRelay(ctx, attempts)
 		if change != nil && ctx.Err() == nil {
 			return change
 		}
-		_, failure := w.judgeCallBacks(attempts)
-		if failure != nil {
+		w.checkAdvertised(ctx, attempts)
+		failure := w.firstFailure(attempts)
+		if slices.ContainsFunc(attempts, func(c callBack) bool { return c.Failure == "" }) {
+			failure = nil // a single broken link is bridged
+		} else if failure != nil {
 			failure.noRelay = refusal
 		}
 		w.undialable.Store(failure)
@@ -117,17 +122,22 @@ func (w *Watcher) whyUndialable() *undialableError {
 	return nil
 }
 
-// askCallBacks asks some of the given servers to connect to this one. It returns a failure only if none of them has
-// succeeded, because a single broken link is bridged. Both results are zero if none has responded.
-func (w *Watcher) askCallBacks(ctx context.Context, addrs []string) (reached bool, failure *undialableError) {
-	return w.judgeCallBacks(w.callBacks(ctx, witnesses(addrs)))
-}
-
-func (w *Watcher) judgeCallBacks(attempts []callBack) (reached bool, failure *undialableError) {
-	if slices.ContainsFunc(attempts, func(c callBack) bool { return c.Failure == "" }) {
-		return true, nil
+// checkAdvertised reports a seed that responds, but not at the address that the ring knows it by. The join would only fail
+// with errors about lookups.
+func (w *Watcher) checkAdvertised(ctx context.Context, attempts []callBack) {
+	var found *error
+	i := slices.IndexFunc(attempts, func(c callBack) bool { return c.Addr != c.peer && !network.IsGuest(c.Addr) })
+	if i >= 0 && !w.Core.Ready() {
+		seed := attempts[i]
+		if h := w.Ring.Greet(ctx, []string{seed.Addr})[0]; (h.Err != nil || h.Addr != seed.Addr) && ctx.Err() == nil {
+			err := fmt.Errorf("%s responds, but advertises %s, which this server cannot reach; restart that server with --advertise %[1]s, "+
+				"or with another address at which all servers reach it", seed.peer, seed.Addr)
+			w.throttle.Do("advertised", func() { w.Log.Error().Msg(err.Error()) })
+			w.Standing.Outside(err)
+			found = &err
+		}
 	}
-	return false, w.firstFailure(attempts)
+	w.misadvertised.Store(found)
 }
 
 // firstFailure returns nil if no attempt has failed.

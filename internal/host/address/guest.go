@@ -71,18 +71,39 @@ func (w *Watcher) mayBecomeGuest() bool {
 // checkNewAddress returns a *Change if the server is about to join at a new address, and must be a guest instead.
 // Otherwise the ring would learn an address that leads nowhere, or to a machine in another home.
 func (w *Watcher) checkNewAddress(ctx context.Context) error {
-	if !w.mayBecomeGuest() || w.Place.Role == confirmedDirect || w.Data.FormerAddr() == w.Local.Addr {
+	_, member := w.Local.Cluster()
+	former := w.Data.FormerAddr() // which an earlier release has not saved
+	if !w.mayBecomeGuest() || w.Place.Role == confirmedDirect || former == w.Local.Addr || former == "" && member {
 		return nil
 	}
 	addrs := w.Seeds.Candidates(ctx)
 	if !w.Settings.PeerToPeer && !w.findsPeer(ctx, addrs) {
 		return nil
 	}
-	change, _ := w.seekRelay(ctx, w.callBacks(ctx, witnesses(addrs))) // watchDialable reports a refusal
+	change, _ := w.seekRelay(ctx, w.testAddress(ctx, addrs)) // watchDialable reports a refusal
 	if change != nil {
 		return change
 	}
 	return nil
+}
+
+// testAddress asks some of the servers at addrs to connect to this one. A private address may work only for them, so it
+// then also asks those of their successors that may be in other networks.
+func (w *Watcher) testAddress(ctx context.Context, addrs []string) []callBack {
+	attempts := w.callBacks(ctx, witnesses(addrs))
+	i := slices.IndexFunc(attempts, func(c callBack) bool { return c.Failure == "" && c.PeerToPeer && len(c.Nodes) > 0 })
+	if i < 0 || !isPrivate(w.DirectAddr) {
+		return attempts
+	}
+	view, _ := w.Peers.Neighbors(ctx, attempts[i].Nodes[0]) // without it, confirmRole asks them after the join
+	var others []string
+	for _, r := range view.Succs {
+		asked := slices.ContainsFunc(attempts, func(c callBack) bool { return c.Addr == r.Addr })
+		if !asked && !isPrivate(r.Addr) && r.Addr != w.Local.Addr && !slices.Contains(others, r.Addr) {
+			others = append(others, r.Addr)
+		}
+	}
+	return append(attempts, w.callBacks(ctx, witnesses(others))...)
 }
 
 // witnesses returns a sample of addrs whose attempts to connect decide a server's role.
@@ -115,24 +136,23 @@ func isPrivate(addr string) bool {
 // neededRelays returns the reachable peers that the server at own needs as relays, judging by the attempts of other
 // servers to connect to it. It returns none if the server should keep its address.
 //
-// One success vouches for a public address, because a single broken link is bridged. A private address can work for the
-// peers in the same home, and for nobody else. If only guests fail to reach it, a relay helps only if its own address is
-// not private too.
+// If no server can connect, it needs a relay. Otherwise a failure is a broken link, which is bridged, unless the address is
+// private and the other server is outside its network. A direct caller is outside if it sees the connections of this server
+// come from another address. A guest may be outside if the ring has a relay with a public address.
 func neededRelays(own string, attempts []callBack) (relays []callBack) {
-	succeeded := slices.ContainsFunc(attempts, func(c callBack) bool { return c.Failure == "" })
-	failed := slices.ContainsFunc(attempts, func(c callBack) bool { return c.Failure != "" })
-	if !failed || succeeded && !isPrivate(own) {
-		return nil
-	}
+	isolated := !slices.ContainsFunc(attempts, func(c callBack) bool { return c.Failure == "" })
+	guestFails := slices.ContainsFunc(attempts, func(c callBack) bool { return c.Failure != "" && network.IsGuest(c.peer) })
 	for _, c := range attempts {
-		if c.PeerToPeer && !network.IsGuest(c.peer) && (c.Failure != "" || !isPrivate(c.peer)) {
+		acrossNAT := c.Failure != "" && c.Source != ipOf(own).String()
+		public := !isPrivate(c.peer) || !isPrivate(c.Addr)
+		if c.PeerToPeer && !network.IsGuest(c.peer) && (isolated || isPrivate(own) && (acrossNAT || guestFails && public)) {
 			relays = append(relays, c)
 		}
 	}
 	return relays
 }
 
-// seekRelay returns the change of role that the attempts call for. If the server needs a relay and gets none, it returns
+// seekRelay returns the change that the attempts call for. If the server needs a relay and gets none, it returns
 // the reason instead. Both results are nil if the server should keep its address.
 func (w *Watcher) seekRelay(ctx context.Context, attempts []callBack) (change *Change, refusal error) {
 	if !w.mayBecomeGuest() {
@@ -141,6 +161,9 @@ func (w *Watcher) seekRelay(ctx context.Context, attempts []callBack) (change *C
 	ctx, cancel := context.WithTimeout(ctx, offerTimeout)
 	defer cancel()
 	for _, relay := range neededRelays(w.Local.Addr, attempts) {
+		if next := w.routedAddress(); w.Place.Roams && next.IsValid() && next != w.Place.ip { // which may need no relay
+			return w.moveTo(next), nil
+		}
 		if err := w.Settings.checkGuest(); err != nil {
 			return nil, err
 		}
@@ -156,30 +179,37 @@ func (w *Watcher) seekRelay(ctx context.Context, attempts []callBack) (change *C
 	return nil, refusal
 }
 
-// confirmRole checks a presumed role once. A former guest may have become reachable. A peer with a private address can
-// find out that it is not reachable only from a peer outside its own network, which may be a guest that joins later.
+// confirmRole checks the role of a running peer. A former guest may have become reachable. A peer with a private address can
+// find out that it is not reachable only from a member outside its own network, so it asks each new one that may be.
 func (w *Watcher) confirmRole(ctx context.Context) error {
 	guest := w.Place.Role == presumedGuest
 	if !guest && !(w.mayBecomeGuest() && isPrivate(w.Local.Addr)) {
 		return nil
 	}
+	var asked []string
 	// Bound: the loop ends with ctx.
 	for {
 		var change *Change
-		var settled bool
-		switch {
-		case guest:
-			change, settled = w.checkStillGuest(ctx)
-		case w.Core.Ready() && w.hasGuests.Load():
-			attempts := w.callBacks(ctx, witnesses(w.Seeds.Candidates(ctx)))
-			change, _ = w.seekRelay(ctx, attempts) // without a relay, bridges still connect the server to the guests
-			settled = slices.ContainsFunc(attempts, func(c callBack) bool { return network.IsGuest(c.peer) })
+		if guest {
+			var settled bool
+			if change, settled = w.checkStillGuest(ctx); settled && change == nil {
+				return nil
+			}
+		} else if w.Settings.PeerToPeer && w.Core.Ready() {
+			others := w.Ring.Others()
+			asked = slices.DeleteFunc(asked, func(addr string) bool { return !slices.Contains(others, addr) })
+			attempts := w.callBacks(ctx, witnesses(slices.DeleteFunc(slices.Clone(others), func(addr string) bool {
+				return isPrivate(addr) || slices.Contains(asked, addr)
+			})))
+			for _, c := range attempts {
+				asked = append(asked, c.peer)
+			}
+			if w.firstFailure(attempts) != nil { // without a relay, bridges still connect the server to the others
+				change, _ = w.seekRelay(ctx, append(attempts, w.callBacks(ctx, witnesses(others))...))
+			}
 		}
 		if change != nil && ctx.Err() == nil {
 			return change
-		}
-		if settled {
-			return nil
 		}
 		if err := w.Live.Sleep(ctx, roleInterval); err != nil {
 			return nil
@@ -190,7 +220,7 @@ func (w *Watcher) confirmRole(ctx context.Context) error {
 // checkStillGuest returns a change of role if the peers can connect to this guest. settled is false if no reachable peer
 // has responded.
 func (w *Watcher) checkStillGuest(ctx context.Context) (change *Change, settled bool) {
-	attempts := w.callBacks(ctx, witnesses(w.Seeds.Candidates(ctx)))
+	attempts := w.testAddress(ctx, w.Seeds.Candidates(ctx))
 	i := slices.IndexFunc(attempts, func(c callBack) bool { return !network.IsGuest(c.peer) })
 	if i < 0 {
 		return nil, false

@@ -61,7 +61,13 @@ type Placement struct {
 }
 
 // First returns what Choose starts from at a server's first start in this program.
-func First(s Settings) Placement { return Placement{Role: s.firstRole(), ip: ipOf(s.Listen)} }
+func First(s Settings) Placement {
+	p := Placement{Role: s.firstRole(), ip: ipOf(s.Listen)}
+	if s.ChoosesAdvertise() && s.Roams() { // the default route need not lead to the other peers
+		p.ip = ipOf(datadir.FormerAddr(s.Data))
+	}
+	return p
+}
 
 // Choose returns the placement of a start. last comes from First, from Change.Apply or from the previous call. Choose
 // waits until the machine has an address if it needs one, and reports false if ctx ends first.

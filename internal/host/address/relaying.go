@@ -62,7 +62,7 @@ func (w *Watcher) watchRelays(ctx context.Context) error {
 			continue
 		}
 		if round%seedsEvery == 0 {
-			w.Seeds.refresh(ctx)
+			w.Seeds.Look(ctx) // for Cached
 		}
 		status := w.relays.Status()
 		switch {
@@ -193,7 +193,7 @@ func (w *Watcher) awaitRelay(ctx context.Context) error {
 	if !w.Place.Role.IsGuest() {
 		return nil
 	}
-	w.Seeds.refresh(ctx)
+	w.Seeds.Look(ctx) // for Cached
 	for range firstRelayWait / firstRelayPoll {
 		status := w.relays.Status()
 		if status.DuplicateAt != "" {

@@ -218,15 +218,13 @@ func NewSeeds(join []string, local *rpc.Local, remembered func() []string, log z
 	return &Seeds{join: join, local: local, remembered: remembered, log: log}
 }
 
-// Cached returns the Candidates that a guest has last found. It never blocks.
+// Cached returns the latest Candidates. It never blocks.
 func (s *Seeds) Cached() []string {
 	if seeds := s.cached.Load(); seeds != nil {
 		return *seeds
 	}
 	return nil
 }
-
-func (s *Seeds) refresh(ctx context.Context) { s.cached.Store(new(s.Candidates(ctx))) }
 
 // resolve returns the addresses that a source lists.
 func (s *Seeds) resolve(ctx context.Context, from source) ([]string, error) {
@@ -272,6 +270,7 @@ func (s *Seeds) Look(ctx context.Context) node.Lookout {
 	l.Addrs = append(l.Addrs, s.remembered()...)
 	slices.Sort(l.Addrs)
 	l.Addrs = slices.DeleteFunc(slices.Compact(l.Addrs), func(a string) bool { return a == s.local.Addr })
+	s.cached.Store(new(slices.Clone(l.Addrs)))
 	l.Nobody = nobody(l)
 	return l
 }

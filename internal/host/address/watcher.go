@@ -73,8 +73,9 @@ type Watcher struct {
 	relays   relayRPC // nil in a plaintext ring, which cannot authenticate a guest
 	throttle telemetry.Throttle
 
-	undialable atomic.Pointer[undialableError] // see whyUndialable
-	hasGuests  atomic.Bool
+	undialable    atomic.Pointer[undialableError] // see whyUndialable
+	misadvertised atomic.Pointer[error]           // see checkAdvertised
+	hasGuests     atomic.Bool
 
 	mu   sync.Mutex
 	left []string // see noteLeft
@@ -115,7 +116,7 @@ func (w *Watcher) Run(ctx context.Context) error {
 	tasks.Go(func() error { return w.confirmRole(ctx) })
 	tasks.Go(func() error { return w.watchRelays(ctx) })
 	if w.Place.Roams && w.Place.ip.IsValid() {
-		tasks.Go(func() error { return w.watchAddress(ctx, w.Place.ip) })
+		tasks.Go(func() error { return w.watchAddress(ctx) })
 	}
 	return tasks.Wait()
 }
@@ -127,6 +128,9 @@ func (w *Watcher) WhyOutside() error {
 	}
 	if failure := w.whyUndialable(); failure != nil {
 		return failure
+	}
+	if err := w.misadvertised.Load(); err != nil {
+		return *err
 	}
 	return nil
 }
@@ -156,17 +160,26 @@ func (w *Watcher) awaitNetwork(ctx context.Context) error {
 	}
 }
 
-// watchAddress returns a *Change when the machine has lost the address current. It also does so if the
-// routes suggest another address and no peer can connect to the current one, as after a VPN has come back.
-func (w *Watcher) watchAddress(ctx context.Context, current netip.Addr) error {
-	machine := w.Machine
+// routedAddress returns the address that the routes to the other peers suggest, or the zero Addr.
+func (w *Watcher) routedAddress() netip.Addr {
+	return routedAddress(w.Machine, w.Place.ip, slices.Concat(w.Data.Peers(), w.Settings.Join))
+}
+
+func (w *Watcher) moveTo(next netip.Addr) *Change {
+	return &Change{Moved: true, Was: w.Place.ip, to: next, reason: "this machine's address is now " + next.String()}
+}
+
+// watchAddress returns a *Change when the machine has lost the server's address. It also does so if the routes suggest
+// another address and no peer can connect to the current one, as when that is the address of a VPN.
+func (w *Watcher) watchAddress(ctx context.Context) error {
+	machine, current := w.Machine, w.Place.ip
 	// Bound: the loop ends with ctx.
 	for pause := addressInterval; ; {
 		if err := w.Live.Sleep(ctx, pause); err != nil {
 			return nil
 		}
 		pause = addressInterval
-		next := routedAddress(machine, current, slices.Concat(w.Data.Peers(), w.Settings.Join))
+		next := w.routedAddress()
 		switch {
 		case next == current:
 			continue
@@ -175,14 +188,15 @@ func (w *Watcher) watchAddress(ctx context.Context, current netip.Addr) error {
 		case len(w.Data.Peers())+len(w.Settings.Join) == 0 && w.Settings.Advertise != "" && w.Settings.Advertise != w.Settings.Listen:
 			next = defaultAddress(machine) // A founder may have moved to a virtual interface while its network was down.
 		case next.IsValid():
-			reached, failure := w.askCallBacks(ctx, w.Seeds.Candidates(ctx))
-			if reached || failure == nil { // silence says nothing about the address
+			attempts := w.callBacks(ctx, witnesses(w.Seeds.Candidates(ctx)))
+			reached := slices.ContainsFunc(attempts, func(c callBack) bool { return c.Failure == "" && c.Alias == "" })
+			if reached || len(attempts) == 0 { // silence says nothing about the address
 				pause = confirmedInterval
 				continue
 			}
 		}
 		if next.IsValid() && next != current && ctx.Err() == nil {
-			return &Change{Moved: true, Was: current, to: next, reason: "this machine's address is now " + next.String()}
+			return w.moveTo(next)
 		}
 	}
 }

@@ -12,8 +12,6 @@ import (
 	"github.com/rs/zerolog"
 	"golang.org/x/sync/semaphore"
 
-	"github.com/chordkv/chord/internal/base/network"
-	"github.com/chordkv/chord/internal/base/platform"
 	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/contract/arcset"
 	"github.com/chordkv/chord/internal/contract/forced"
@@ -52,6 +50,7 @@ type Setup struct {
 	Data     *datadir.Dir
 	Local    *rpc.Local
 	Core     *node.Process
+	Peers    *rpc.Peers
 	Live     *node.Live
 	Upgrade  contract.Upgrade
 	Losses   *Losses
@@ -109,7 +108,7 @@ func New(s Setup, registry *prometheus.Registry) *Replica {
 		Name: "chord_offline_writes",
 		Help: "Records that this peer has written without a quorum, and has yet to give to the ring.",
 	}, func() float64 { return float64(r.Data.Aside.OfflineWrites()) }))
-	hooks := forced.Hooks{Electing: r.electing, Elected: r.elected, SetAside: r.setAside, Refuses: refusesConnections}
+	hooks := forced.Hooks{Electing: r.electing, Elected: r.elected, SetAside: r.setAside, Refuses: s.Peers.Internal(contract.InModule{}).Refuses}
 	if s.PeerToPeer {
 		r.replaced = make(replacedCollections, maxReplaced)
 		hooks.Abandoning, hooks.FreePages = r.abandoning, r.replaced.add
@@ -241,13 +240,4 @@ func (r *Replica) Status() *chordv1.ForcedStatus {
 		status.ReplayError = strings.ToValidUTF8(aside.Err.Error(), "?")
 	}
 	return status
-}
-
-// refusesConnections implements forced.Hooks.Refuses.
-func refusesConnections(ctx context.Context, addr string) bool {
-	conn, err := network.Dial(ctx, "tcp", addr)
-	if err == nil {
-		_ = conn.Close() // nothing was written
-	}
-	return errors.Is(err, platform.ECONNREFUSED)
 }

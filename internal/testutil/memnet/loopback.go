@@ -1,6 +1,7 @@
 package memnet
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"net/netip"
@@ -95,6 +96,13 @@ func (n *loopback) listen(_, addr string) (net.Listener, error) {
 	return l, nil
 }
 
+type sourceKey struct{}
+
+// WithSource sets the address from which a listener sees a connection come. The default is 127.0.0.1.
+func WithSource(ctx context.Context, ip netip.Addr) context.Context {
+	return context.WithValue(ctx, sourceKey{}, ip)
+}
+
 // dial returns once the listener has accepted the connection, so a listener that never accepts acts like an address
 // that drops every packet.
 func (n *loopback) dial(ctx context.Context, _, addr string) (net.Conn, error) {
@@ -113,7 +121,8 @@ func (n *loopback) dial(ctx context.Context, _, addr string) (net.Conn, error) {
 		}
 	}
 	n.mu.Lock()
-	l, from := n.listeners[to], n.freeAddr(localhost)
+	seen, _ := ctx.Value(sourceKey{}).(netip.Addr)
+	l, from := n.listeners[to], n.freeAddr(cmp.Or(seen, localhost))
 	n.mu.Unlock()
 	if l != nil {
 		up, down := newPipe(out), newPipe(back)

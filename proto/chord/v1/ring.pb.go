@@ -643,6 +643,7 @@ type CallBack struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Error         string                 `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`   // empty if that server has responded
 	Source        string                 `protobuf:"bytes,2,opt,name=source,proto3" json:"source,omitempty"` // the IP address from which its request has come
+	Alias         string                 `protobuf:"bytes,3,opt,name=alias,proto3" json:"alias,omitempty"`   // where it has responded, if not at the advertised address
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -687,6 +688,13 @@ func (x *CallBack) GetError() string {
 func (x *CallBack) GetSource() string {
 	if x != nil {
 		return x.Source
+	}
+	return ""
+}
+
+func (x *CallBack) GetAlias() string {
+	if x != nil {
+		return x.Alias
 	}
 	return ""
 }
@@ -1447,10 +1455,11 @@ const file_chord_v1_ring_proto_rawDesc = "" +
 	"\fPeerSettings\x12\x1a\n" +
 	"\breplicas\x18\x01 \x01(\rR\breplicas\x12$\n" +
 	"\x0eforget_dead_ns\x18\x02 \x01(\x03R\fforgetDeadNs\x12!\n" +
-	"\fwork_offline\x18\x03 \x01(\bR\vworkOffline\"8\n" +
+	"\fwork_offline\x18\x03 \x01(\bR\vworkOffline\"N\n" +
 	"\bCallBack\x12\x14\n" +
 	"\x05error\x18\x01 \x01(\tR\x05error\x12\x16\n" +
-	"\x06source\x18\x02 \x01(\tR\x06source\"<\n" +
+	"\x06source\x18\x02 \x01(\tR\x06source\x12\x14\n" +
+	"\x05alias\x18\x03 \x01(\tR\x05alias\"<\n" +
 	"\x10NeighborsRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\fR\x04node\x12\x14\n" +
 	"\x05known\x18\x02 \x01(\x06R\x05known\"\xcd\x01\n" +

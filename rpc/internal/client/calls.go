@@ -152,6 +152,7 @@ func (c *Client) askHello(ctx context.Context, addr string) (hello node.Hello, e
 			return fmt.Errorf("%s: %w: %w: it belongs to cluster %v instead of %v", addr, node.ErrUnreachable, wire.ErrWrongCluster, h.Cluster, own)
 		}
 		hello = h
+		c.servers.aliases.Greeted(addr, m)
 		if s.configured && worksOffline(&h) {
 			c.home.enabled.Store(true)
 		}

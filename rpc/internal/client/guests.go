@@ -7,13 +7,16 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/chordkv/chord/internal/base/network"
 	"github.com/chordkv/chord/rpc/internal/link"
 	"github.com/chordkv/chord/rpc/internal/relay"
 )
 
-// dialGuest connects to a peer that accepts no connections through another server of the pool. It connects to any other
-// address directly.
-func (p *serverPool) dialGuest(ctx context.Context, addr string) (net.Conn, error) {
+// connect opens a connection to a server. One to a guest passes through another server of the pool.
+func (p *serverPool) connect(ctx context.Context, addr string) (net.Conn, error) {
+	if !network.IsGuest(addr) {
+		return p.aliases.Connect(ctx, addr)
+	}
 	gateways := func() (addrs []string) {
 		for _, s := range p.some(math.MaxInt) {
 			addrs = append(addrs, s.addr)
@@ -23,7 +26,7 @@ func (p *serverPool) dialGuest(ctx context.Context, addr string) (net.Conn, erro
 	return relay.ClientDialer(gateways, p.dial...)(ctx, addr)
 }
 
-// newConn is like link.NewConn, but also reaches guests. A dialer among the options takes precedence.
+// newConn is like link.NewConn, but also reaches guests and aliases. A dialer among the options takes precedence.
 func (p *serverPool) newConn(addr string, opts []grpc.DialOption) (*grpc.ClientConn, error) {
-	return link.NewConn(addr, append([]grpc.DialOption{grpc.WithContextDialer(p.dialGuest)}, opts...)...)
+	return link.NewConn(addr, append([]grpc.DialOption{grpc.WithContextDialer(p.connect)}, opts...)...)
 }

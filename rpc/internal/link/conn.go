@@ -1,6 +1,7 @@
 package link
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"net/url"
@@ -51,8 +52,7 @@ func ReplaceNetwork(dial func(ctx context.Context, network, addr string) (net.Co
 // fallbackDelay is how long a connection attempt may be pending before the next address is tried in parallel.
 const fallbackDelay = 250 * time.Millisecond
 
-// connect tries all addresses of a host, and returns the first connection that succeeds. The attempts overlap, because
-// net.Dialer would use up the timeout on an address that does not respond.
+// connect tries all addresses of a host, and returns the first connection that succeeds.
 func (d dialer) connect(ctx context.Context, addr string) (net.Conn, error) {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil || host == "" {
@@ -62,18 +62,30 @@ func (d dialer) connect(ctx context.Context, addr string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+	addrs := make([]string, len(ips))
+	for i, ip := range ips {
+		addrs[i] = net.JoinHostPort(ip.String(), port)
+	}
+	conn, _, errs := connectFirst(ctx, addrs, func(ctx context.Context, addr string) (net.Conn, error) { return d.dial(ctx, "tcp", addr) })
+	return conn, cmp.Or(errs...)
+}
+
+// connectFirst returns the first connection that succeeds and its address, or else all errors, the earliest first. The
+// attempts overlap, because an address that does not respond would use up the timeout.
+func connectFirst(ctx context.Context, addrs []string, dial func(context.Context, string) (net.Conn, error)) (_ net.Conn, at string, errs []error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	type attempt struct {
 		conn net.Conn
+		addr string
 		err  error
 	}
 	ended, over := make(chan attempt), make(chan struct{})
 	defer close(over)
-	try := func(ip net.IPAddr) {
-		conn, err := d.dial(ctx, "tcp", net.JoinHostPort(ip.String(), port))
+	try := func(addr string) {
+		conn, err := dial(ctx, addr)
 		select {
-		case ended <- attempt{conn, err}:
+		case ended <- attempt{conn, addr, err}:
 		case <-over:
 			if err == nil {
 				_ = conn.Close() // another attempt succeeded first
@@ -81,25 +93,21 @@ func (d dialer) connect(ctx context.Context, addr string) (net.Conn, error) {
 		}
 	}
 	// The interval is short enough for every address to be tried within connectTimeout.
-	next := time.NewTicker(min(fallbackDelay, connectTimeout/2/time.Duration(len(ips)+1)))
+	next := time.NewTicker(min(fallbackDelay, connectTimeout/2/time.Duration(len(addrs)+1)))
 	defer next.Stop()
-	var first error
-	for tried, failed := 0, 0; failed < len(ips); {
-		if tried < len(ips) {
-			go try(ips[tried])
+	for tried := 0; len(errs) < len(addrs); {
+		if tried < len(addrs) {
+			go try(addrs[tried])
 			tried++
 		}
 		select {
 		case a := <-ended:
 			if a.err == nil {
-				return a.conn, nil
+				return a.conn, a.addr, nil
 			}
-			failed++
-			if first == nil {
-				first = a.err
-			}
+			errs = append(errs, a.err)
 		case <-next.C:
 		}
 	}
-	return nil, first
+	return nil, "", errs
 }

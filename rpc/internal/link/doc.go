@@ -26,6 +26,7 @@
 //   - conn.go resolves names and connects. options.go has the gRPC settings, and route.go lets package peers choose the
 //     route of a link's connections. usertimeout_linux.go sets TCP_USER_TIMEOUT.
 //   - hosted.go checks the identity of servers. pass.go and passcreds.go have the credentials of clients.
+//   - aliases.go reaches a peer at another address if the advertised one fails.
 //   - recheck.go resolves a name again if it has led to the wrong server.
 //   - greet.go has the RPCs that need no Link: Hello, and joining with a token.
 package link

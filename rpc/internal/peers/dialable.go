@@ -11,6 +11,8 @@ import (
 
 	"google.golang.org/grpc/metadata"
 
+	"github.com/chordkv/chord/internal/base/network"
+	"github.com/chordkv/chord/internal/base/platform"
 	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/contract/lateness"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
@@ -39,10 +41,25 @@ func (p fullPeers) AskCallBack(ctx context.Context, addr string) (contract.CallB
 	if bytes.Equal(m.GetSelf().GetId(), p.local.Identity.Process[:]) {
 		return contract.CallBack{}, fmt.Errorf("%s leads to this server itself", addr)
 	}
+	h, err := wire.HelloFromProto(addr, m)
+	p.aliases.Greeted(addr, m)
 	return contract.CallBack{
-		Failure: wire.Clip(outcome.GetError()), Source: wire.Clip(outcome.GetSource()), PeerToPeer: m.GetPeerToPeer(), KnowsGuests: m.GetKnowsGuests(),
-	}, nil
+		Failure: wire.Clip(outcome.GetError()), Source: wire.Clip(outcome.GetSource()), Alias: wire.Clip(outcome.GetAlias()),
+		Addr: h.Addr, Nodes: h.Nodes, PeerToPeer: h.PeerToPeer, KnowsGuests: h.KnowsGuests,
+	}, err
 }
+
+// Refuses implements contract.RPCPeers.
+func (p fullPeers) Refuses(ctx context.Context, addr string) bool {
+	conn, err := p.aliases.Connect(network.WithCaller(ctx, p.directAddr()), addr)
+	if err == nil {
+		_ = conn.Close() // nothing was written
+	}
+	return errors.Is(err, platform.ECONNREFUSED)
+}
+
+// Alias implements self.Links.
+func (rs *routes) Alias(addr string) string { return rs.peers.aliases.InUse(addr) }
 
 // CallBack implements self.Links. If the kernel has accepted the connection, a response that fails to arrive while either
 // server runs late says nothing about the network. The error is then wire.ErrOverloaded.

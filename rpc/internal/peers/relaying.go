@@ -36,7 +36,9 @@ func (rs *routes) EnableRelaying(hooks contract.RelayHooks) self.Relaying {
 	p := rs.peers
 	r := &relaying{peers: p, hooks: hooks, hub: relay.NewHub(p.local.Addr)}
 	if network.IsGuest(p.local.Addr) {
-		r.listener = relay.NewListener(rs.life, relay.ListenerConfig{Guest: p.local.Addr, Candidates: r.candidates, Connect: p.newAnonymousConn})
+		r.listener = relay.NewListener(rs.life, relay.ListenerConfig{
+			Guest: p.local.Addr, Candidates: r.candidates, Connect: p.newAnonymousConn, Aliases: p.aliases,
+		})
 	}
 	p.relaying.Store(r)
 	if r.listener != nil {

@@ -158,17 +158,19 @@ func First(ctx context.Context, relays []string, open func(ctx context.Context, 
 const maxGateways = 3
 
 // ClientDialer returns a client's dial function. It connects to a guest through one of the servers that gateways
-// returns, the best first, and calls those servers with opts. It connects to any other address directly.
+// returns, the best first, and calls those servers with opts. It connects to any other address directly, or to the
+// gateway that advertises it.
 //
 // Each connection to a guest has its own connection to the gateway. It thus counts toward the gateway's limit on
 // clients, and ends when the gateway learns that the client's token is revoked.
 func ClientDialer(gateways func() []string, opts ...grpc.DialOption) func(ctx context.Context, addr string) (net.Conn, error) {
 	return func(ctx context.Context, addr string) (net.Conn, error) {
-		if !network.IsGuest(addr) {
-			return link.Connect(ctx, addr)
-		}
 		reachable := slices.DeleteFunc(slices.Clone(gateways()), network.IsGuest)
-		leg, err := First(ctx, reachable[:min(len(reachable), maxGateways)], func(ctx context.Context, gateway string) (Leg, error) {
+		reachable = reachable[:min(len(reachable), maxGateways)]
+		if !network.IsGuest(addr) {
+			return link.ConnectAmong(ctx, addr, reachable, opts)
+		}
+		leg, err := First(ctx, reachable, func(ctx context.Context, gateway string) (Leg, error) {
 			conn, err := link.NewConn(gateway, opts...)
 			if err != nil {
 				return Leg{}, err

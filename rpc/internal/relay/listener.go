@@ -15,6 +15,7 @@ import (
 
 	"github.com/chordkv/chord/internal/contract"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
+	"github.com/chordkv/chord/rpc/internal/link"
 	"github.com/chordkv/chord/rpc/internal/tunnel"
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
@@ -33,6 +34,7 @@ type ListenerConfig struct {
 	// Connect returns a new connection to a relay. Its calls must not name the guest's address, because a relay refuses
 	// a server that it cannot call back, and cannot call a guest back before it has registered.
 	Connect func(addr string) (*grpc.ClientConn, error)
+	Aliases *link.Aliases // of Connect
 }
 
 // Listener accepts the connections of a guest through its relays. It is safe for concurrent use.
@@ -150,6 +152,7 @@ func (l *Listener) register(ctx context.Context, addr string, c *candidate) erro
 		l.update(func() { l.duplicate = addr })
 		return fmt.Errorf("%s: %w", addr, ErrDuplicate)
 	case first.GetRelay() != addr: // two registrations at one server would replace each other forever
+		l.cfg.Aliases.Learn(addr, first.GetRelay())
 		l.update(func() { c.advertised = first.GetRelay() })
 		return fmt.Errorf("%s advertises the address %s", addr, wire.Clip(first.GetRelay()))
 	}

@@ -19,6 +19,8 @@ type Links interface {
 	AdmitProbe(from string) error
 	// CallBack returns an error unless the server with the given ID responds on a new connection to addr.
 	CallBack(ctx context.Context, addr string, id [16]byte) error
+	// Alias returns where the latest connection has reached the server that advertises addr, or "" if that was addr.
+	Alias(addr string) string
 	// CheckDestination returns an error unless this server can be a bridge to the server at addr.
 	CheckDestination(ctx context.Context, addr string) error
 	// Bridge opens a connection to the server at addr on behalf of another server.

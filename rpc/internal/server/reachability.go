@@ -90,6 +90,8 @@ func (s *Server) callBack(ctx context.Context, caller *chordv1.Process) (*chordv
 	}
 	if err != nil {
 		outcome.Error = wire.Clip(err.Error())
+	} else {
+		outcome.Alias = s.links.Alias(addr)
 	}
 	return outcome, nil
 }
