@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
@@ -34,3 +36,74 @@ func Combine(first, second error) error {
 	}
 	return fmt.Errorf("%w: %w", first, second)
 }
+
+// Package chord exports and documents these errors.
+var (
+	ErrNotFound    = errors.New("not found")
+	ErrUnavailable = errors.New("unavailable")
+	ErrWrongType   = errors.New("the key holds a collection; read it with a Redis client")
+)
+
+// Classify makes an error of the ring match ErrUnavailable or ErrWrongType where that applies. The error keeps its
+// causes, and its text except for internal keys.
+func Classify(err error) error {
+	err = hideInternalKeys(err)
+	if err == nil {
+		return nil
+	}
+	if Unavailable(err) {
+		return &classifiedError{err, ErrUnavailable}
+	}
+	var c *node.ConditionError
+	if errors.As(err, &c) && c.Conflict == node.WrongForm {
+		return &classifiedError{err, ErrWrongType}
+	}
+	return err
+}
+
+// classifiedError is an error that also matches a sentinel of package chord.
+type classifiedError struct {
+	error
+	class error
+}
+
+func (e *classifiedError) Unwrap() error { return e.error }
+
+func (e *classifiedError) Is(target error) bool { return target == e.class }
+
+// internalKey matches a quoted internal key, which may be truncated. The groups are the kind of key and the rest.
+var internalKey = regexp.MustCompile(`"\\x00chord\.([a-z]+)\\x00((?:[^"\\]|\\.)*)"(?:\.\.\.)?`)
+
+// hideInternalKeys replaces the internal keys in the text of an error by what they stand for. It works on the text,
+// because a part of the text comes from servers.
+func hideInternalKeys(err error) error {
+	if _, ok := errors.AsType[*rpc.OpError](err); !ok {
+		return err
+	}
+	text := err.Error()
+	if !strings.Contains(text, `\x00chord.`) {
+		return err
+	}
+	return &rewordedError{err, internalKey.ReplaceAllStringFunc(text, func(key string) string {
+		switch parts := internalKey.FindStringSubmatch(key); parts[1] {
+		case "journal":
+			return `"` + parts[2] + `"` // the transaction's hash tag
+		case "block", "upload", "page":
+			return "a part of the value"
+		}
+		return "a reserved key"
+	})}
+}
+
+// Reword returns an error that wraps err, but has another text.
+func Reword(err error, text string) error { return &rewordedError{err, text} }
+
+// rewordedError is an error with a text for the users of package chord.
+type rewordedError struct {
+	error
+	text string
+}
+
+func (e *rewordedError) Error() string { return e.text }
+
+func (e *rewordedError) Unwrap() error { return e.error }

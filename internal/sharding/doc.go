@@ -12,6 +12,6 @@
 //
 //   - service.go: routing a key to its owner, and the operations on the ring.
 //   - table.go: following and changing the table.
-//   - member.go, lease.go: joining, staying alive and leaving.
-//   - handover.go, shard.go: claiming a shard, and the transactions of its owner.
+//   - member.go: joining, staying alive and leaving.
+//   - handover.go: claiming a shard, and the transactions of its owner.
 package sharding

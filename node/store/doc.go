@@ -95,31 +95,28 @@
 // Memory is in memory.go and memory_*.go. Pebble is in these files:
 //
 //   - pebble.go, options.go, metrics.go: opening, closing, settings and metrics.
-//   - verify.go: checking the files before Pebble opens them.
 //   - pebble_write.go, pebble_read.go, pebble_getter.go, pebble_snapshot.go: writes, syncs and reads.
-//   - pebble_large.go: the memory for large records.
 //   - pebble_ingest.go, pebble_drop.go, pebble_fence.go: writing whole key ranges, and dropping records and ranges.
-//   - pebble_readbatch.go, yield*.go: reading whole key ranges, and yielding the CPU meanwhile.
+//   - yield*.go: yielding the CPU during such bulk work.
 //   - pebble_promises.go: election state, and its use after a restore.
-//   - pebble_tombstones.go, pebble_expiry.go, pebble_counts.go: the index of tombstones and expiry times.
-//   - pebble_tree.go, pebble_recount.go, pebble_oldtree.go, pebble_census.go: storing and maintaining the summaries.
+//   - pebble_tombstones.go, pebble_expiry.go: the index of tombstones and expiry times.
+//   - pebble_tree.go, pebble_recount.go, pebble_census.go: storing and maintaining the summaries.
 //   - pebble_cache.go: the sizes of the caches, which keys enter the key cache, and its consistency with the database.
-//   - pebble_direct.go, pebble_readahead.go: direct and concurrent reads of uncached keys.
+//   - pebble_readahead.go: concurrent reads of uncached keys.
 //   - pebble_scrub.go, pebble_lost.go: finding and recording corruption.
-//   - pebble_salvage.go, pebble_excise.go, pebble_originals.go: removing corrupt blocks.
+//   - pebble_salvage.go, pebble_excise.go: removing corrupt blocks.
 //   - pebble_deleted.go: noticing deleted files, and stopping after a fatal error.
 //   - pebble_sweep.go: returning disk space and memory.
 //   - pebble_health.go: detecting a slow disk.
 //   - pebble_compact.go: scheduling compactions, and slowing writes while they are behind.
 //
-// For both stores, digest.go and internals.go provide the comparison of replicas and the methods that only this module
-// calls.
+// For both stores, internals.go has the comparison of replicas and the other methods that only this module calls.
 //
 // The data directory:
 //
-//   - dir.go, dir_lock.go: opening and locking the directory.
-//   - identity.go, founders.go, clock.go: its small files.
-//   - backup.go, restore.go, inspect.go: backups, restores and offline checks.
-//   - rebuild.go, rebuild_swap.go: replacing a corrupt store with its readable records.
-//   - format.go, downgrade.go: raising and lowering the data format.
+//   - dir.go: opening and locking the directory.
+//   - identity.go, clock.go: its small files.
+//   - backup.go, restore.go, inspect.go: backups, restores, and checks of a closed store.
+//   - rebuild.go: replacing a corrupt store with its readable records.
+//   - format.go: raising and lowering the data format.
 package store
