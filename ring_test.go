@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -541,6 +542,21 @@ func TestReadOffline(t *testing.T) {
 		}
 		if a := r.Batch(ctx, chord.Get("k"))[0]; string(a.Value) != "new" || !a.Offline {
 			t.Errorf("a get: got %+v, want the new value and Offline", a)
+		}
+		if value, err := r.Get(ctx, "k"); string(value) != "new" {
+			t.Errorf("a get without options: got %q, %v", value, err)
+		}
+		var scanned []string
+		for e, err := range r.Scan(ctx, "k") {
+			scanned = append(scanned, fmt.Sprint(e.Key, " ", err))
+		}
+		if !slices.Equal(scanned, []string{"k <nil>"}) {
+			t.Errorf("a scan: got %q", scanned)
+		}
+		if s, err := r.Service(ctx, "s", 1); err != nil {
+			t.Errorf("opening a service: %v", err)
+		} else {
+			s.Close()
 		}
 		if err := r.CompareAndSwap(ctx, "k", []byte("other"), nil); !errors.Is(err, chord.ErrUnavailable) {
 			t.Errorf("a comparison with the copy: got %v, want ErrUnavailable", err)

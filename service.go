@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/chordkv/chord/internal/contract/forced"
 	"github.com/chordkv/chord/internal/sharding"
 	"github.com/chordkv/chord/node"
 )
@@ -156,7 +157,11 @@ func (s *Shard) Txn(ops ...Op) error {
 // serviceStore executes a service's operations through a Client, so that they fail with the errors of this package.
 type serviceStore struct{ client *Client }
 
-func (s serviceStore) Do(ctx context.Context, op node.Op) (value []byte, version Version, err error) {
+func (s serviceStore) Do(ctx context.Context, op node.Op) ([]byte, Version, error) {
+	return s.DoOffline(forced.RequireQuorum(ctx), op)
+}
+
+func (s serviceStore) DoOffline(ctx context.Context, op node.Op) (value []byte, version Version, err error) {
 	a := s.client.do(ctx, Op{op: op, version: &version})
 	return a.Value, version, a.Err
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/chordkv/chord/cmd/chord/internal/format"
 	"github.com/chordkv/chord/internal/cli"
-	"github.com/chordkv/chord/internal/contract/forced"
 	"github.com/chordkv/chord/node"
 )
 
@@ -149,7 +148,7 @@ func (a *app) cas(ctx context.Context, op node.Op, old []byte) error {
 			return fmt.Errorf("cas %s: %w", format.QuoteKey(key), err)
 		}
 		for {
-			now, err := c.Do(forced.RequireQuorum(ctx), node.Op{Kind: node.OpGet, Key: key, Level: a.globals.level})
+			now, err := c.Do(ctx, node.Op{Kind: node.OpGet, Key: key, Level: a.globals.level})
 			if err != nil {
 				return err
 			}

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -12,12 +13,20 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/spf13/cobra"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+
 	"github.com/chordkv/chord/internal/base/network"
 	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/internal/contract/forced"
 	"github.com/chordkv/chord/internal/host"
 	"github.com/chordkv/chord/internal/testutil/memnet"
 	"github.com/chordkv/chord/internal/testutil/testtier"
+	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
+	chordv1 "github.com/chordkv/chord/proto/chord/v1"
+	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
 )
 
@@ -166,6 +175,7 @@ func (r *peerRing) checkCommands() {
 			r.t.Errorf("chord %s does not explain what needs a quorum: %s", command, stderr)
 		}
 	}
+	r.checkClients()
 	time.Sleep(2 * time.Second) // until the peer has opened its other ports again
 	r.converse(r.peers[0].cfg.Resp,
 		"SET r 1", "+OK", "SET e 2 EX 100", "+OK", "GET r", "$1 1", "MGET a/1 e", "*2 $3 old $1 2", "EXISTS r e x", ":2", "TTL e", ":100",
@@ -176,6 +186,37 @@ func (r *peerRing) checkCommands() {
 		"set m 5 0 1\r\nx", "STORED", "get m", "VALUE m 5 1 x END", "delete m", "DELETED", "delete m", "NOT_FOUND", "get m", "END", "add m 0 0 1\r\nx", "SERVER_ERROR",
 		"cas m 0 0 1 1\r\nx", "SERVER_ERROR", "flush_all", "SERVER_ERROR")
 	r.converse(r.peers[0].cfg.Resp, "SUNIONSTORE x y z", "-UNAVAILABLE", "FLUSHALL", "-UNAVAILABLE", "GET a/1", "$3 old")
+}
+
+// checkClients checks that an rpc.Client and plain gRPC get offline answers without asking for them.
+func (r *peerRing) checkClients() {
+	r.t.Helper()
+	ctx, addr := r.t.Context(), r.peers[0].cfg.Listen
+	c, err := rpc.NewClient(rpc.DefaultClientConfig(addr))
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	defer c.Close()
+	if got, err := c.Get(ctx, []byte("a/1"), node.LevelQuorum); string(got.Value) != "old" || !got.Offline {
+		r.t.Errorf("rpc.Client.Get returns %+v, %v", got, err)
+	}
+	found := false
+	err = c.Scan(ctx, ring.FullArc(), node.Cursor{}, rpc.ScanOptions{}, func(record node.Record) error {
+		found = found || string(record.Key) == "a/1"
+		return nil
+	})
+	if !found || err != nil {
+		r.t.Errorf("rpc.Client.Scan has found the key: %v, %v", found, err)
+	}
+	conn, err := grpc.NewClient("passthrough:///"+addr, grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) { return network.Dial(ctx, "tcp", addr) }))
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	defer conn.Close()
+	if got, err := chordv1.NewKVServiceClient(conn).Get(ctx, &chordv1.GetRequest{Key: []byte("a/1")}); string(got.GetValue()) != "old" || !got.GetOffline() {
+		r.t.Errorf("KVService.Get returns %v, %v", got, err)
+	}
 }
 
 func TestOfflinePeer(t *testing.T) {
@@ -294,4 +335,21 @@ func TestOfflineListingNeedsAllKeys(t *testing.T) {
 		}
 		r.run(cli.ExitConsistency, time.Minute, "", "keys nothing")
 	})
+}
+
+// A new command needs a quorum until it is listed, and the list names only commands that exist.
+func TestCommandsNeedAQuorumByDefault(t *testing.T) {
+	a, _, _ := realApp()
+	root := newRoot(a)
+	for _, name := range offlineReaders {
+		if cmd, _, err := root.Find([]string{name}); err != nil || cmd.Name() != name {
+			t.Errorf("%s is not a command: %v", name, err)
+		}
+	}
+	required := false
+	root.AddCommand(&cobra.Command{Use: "new", Run: func(cmd *cobra.Command, _ []string) { required = forced.QuorumRequired(cmd.Context()) }})
+	root.SetArgs([]string{"new"})
+	if err := root.ExecuteContext(t.Context()); err != nil || !required {
+		t.Errorf("a new command requires a quorum: %v, %v", required, err)
+	}
 }

@@ -2,11 +2,13 @@ package main
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/internal/contract/forced"
 )
 
 // program is the name that errors begin with, and that the names of environment variables begin with in capitals.
@@ -46,6 +48,17 @@ Exit codes:
 With -o json, an error is written to standard error as {"error":{...}}. The inner object has the
 fields "code", "message", "hint", "attempted" (the addresses that chord tried) and "retryable".`
 
+// offlineReaders accept the answers of a peer that works offline, which may be stale. All others need a quorum.
+var offlineReaders = []string{
+	"put", "get", "del", "keys", "watch", "incr", "decr", "append", "prepend", "touch", "ttl", "mget", "mput", "mdel",
+	"import", "export", "conflicts", "doctor", "dashboard", "bench",
+}
+
+func servedOffline(cmd *cobra.Command) bool {
+	path := strings.Fields(cmd.CommandPath())
+	return len(path) > 1 && slices.Contains(offlineReaders, path[1])
+}
+
 // newRoot returns the command tree over an app.
 func newRoot(a *app) *cobra.Command {
 	build := readVersion()
@@ -53,6 +66,9 @@ func newRoot(a *app) *cobra.Command {
 		func(cmd *cobra.Command) error {
 			a.command, a.globals.serverNamed = cmd.Name(), cmd.Flags().Changed("server")
 			a.globals.dbNamed = cmd.Flags().Changed("db")
+			if !servedOffline(cmd) {
+				cmd.SetContext(forced.RequireQuorum(cmd.Context()))
+			}
 			return a.globals.check()
 		})
 	root.SetIn(a.stdin)

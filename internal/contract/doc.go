@@ -17,7 +17,7 @@
 //
 // Each subpackage holds the types and rules of one feature that spans several layers.
 //
-// Five options travel in contexts instead: bulk.Mark, treediff.WithShortPages, census.WithFilter, census.WithVotes and
-// progress.Attempt. They pass through released signatures that have no parameter for them. Every layer must therefore
-// pass its context on.
+// Six options travel in contexts instead: bulk.Mark, treediff.WithShortPages, census.WithFilter, census.WithVotes,
+// forced.RequireQuorum and progress.Attempt. They pass through released signatures that have no parameter for them. Every
+// layer must therefore pass its context on.
 package contract

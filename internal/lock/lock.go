@@ -44,6 +44,13 @@ type Ring interface {
 	Watch(ctx context.Context, key []byte, after node.Version, fn func(node.Result) error) error
 }
 
+// quorumRing rejects the answers of a peer that works offline, on which a lock must never act.
+type quorumRing struct{ Ring }
+
+func (r quorumRing) Do(ctx context.Context, op node.Op) (node.Result, error) {
+	return r.Ring.Do(forced.RequireQuorum(ctx), op)
+}
+
 // Request describes the lock to acquire.
 type Request struct {
 	Key   string
@@ -84,7 +91,7 @@ type Lock struct {
 func Acquire(ctx context.Context, ring Ring, queues *Queues, r Request) (*Lock, error) {
 	key := r.Key
 	l := &Lock{
-		ring: ring, key: key, leaseKey: key + leaseSuffix, holder: []byte(holderPrefix + rand.Text()),
+		ring: quorumRing{ring}, key: key, leaseKey: key + leaseSuffix, holder: []byte(holderPrefix + rand.Text()),
 		lease: r.Lease, grace: r.Grace, renewed: make(chan struct{}),
 	}
 	if r.Description != "" {
@@ -175,7 +182,7 @@ func parseHolder(value []byte) (id, description string) {
 func (l *Lock) read(ctx context.Context) (key, lease lockKey, err error) {
 	var keys [2]lockKey
 	gets := []node.Op{{Kind: node.OpGet, Key: []byte(l.key)}, {Kind: node.OpGet, Key: []byte(l.leaseKey)}}
-	for i, a := range rpc.DoAll(forced.RequireQuorum(ctx), l.ring.Do, gets) {
+	for i, a := range rpc.DoAll(ctx, l.ring.Do, gets) {
 		switch {
 		case a.Err != nil:
 			return key, lease, a.Err

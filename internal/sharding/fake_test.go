@@ -136,6 +136,10 @@ func (c *fakeClient) Do(ctx context.Context, op node.Op) ([]byte, node.Version, 
 	return rec.value, rec.version, err
 }
 
+func (c *fakeClient) DoOffline(ctx context.Context, op node.Op) ([]byte, node.Version, error) {
+	return c.Do(ctx, op)
+}
+
 func (c *fakeClient) Txn(ctx context.Context, ops ...node.Op) error {
 	_, err := c.call(ctx, ops...)
 	return err

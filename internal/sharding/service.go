@@ -12,7 +12,6 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/chordkv/chord/internal/clienterr"
-	"github.com/chordkv/chord/internal/contract/forced"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/access"
@@ -157,7 +156,7 @@ func (s *Service[S]) fenceKey(index int) string { return fmt.Sprintf("%s/{%[1]s/
 func (s *Service[S]) version(ctx context.Context, key string) (v node.Version, err error) {
 	op := get(key)
 	op.Bare = true
-	_, v, err = s.store.Do(forced.RequireQuorum(ctx), op)
+	_, v, err = s.store.Do(ctx, op)
 	if errors.Is(err, clienterr.ErrNotFound) {
 		return v, nil
 	}
@@ -212,8 +211,10 @@ func (b *broadcast) notify() {
 
 // Store is the ring that holds a service's keys. Its errors are those of package chord.
 type Store interface {
-	// Do executes an operation, and returns the value and the version that it has read or written.
+	// Do executes an operation, and returns the value and the version that it has read or written. A read needs a quorum.
 	Do(ctx context.Context, op node.Op) (value []byte, version node.Version, err error)
+	// DoOffline is like Do, but accepts the answer of a peer that works offline.
+	DoOffline(ctx context.Context, op node.Op) (value []byte, version node.Version, err error)
 	Txn(ctx context.Context, ops ...node.Op) error
 	// Watch calls changed when the key may have changed, until ctx ends or the watch fails.
 	Watch(ctx context.Context, key string, changed func())

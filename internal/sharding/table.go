@@ -68,7 +68,7 @@ func (s *Service[S]) refreshIfChanged(ctx context.Context) error {
 
 // refresh reads the table and makes it the view.
 func (s *Service[S]) refresh(ctx context.Context) error {
-	t, version, err := s.readTable(ctx)
+	t, version, err := s.decodeTable(s.store.DoOffline(ctx, get(s.tableKey()))) // An old view still routes requests.
 	old := s.view.Load()
 	if err != nil || old != nil && old.version == version {
 		return err
@@ -81,8 +81,12 @@ func (s *Service[S]) refresh(ctx context.Context) error {
 	return nil
 }
 
-func (s *Service[S]) readTable(ctx context.Context) (t *shardtable.Table, version node.Version, err error) {
-	value, version, err := s.store.Do(ctx, get(s.tableKey()))
+func (s *Service[S]) readTable(ctx context.Context) (*shardtable.Table, node.Version, error) {
+	return s.decodeTable(s.store.Do(ctx, get(s.tableKey())))
+}
+
+// decodeTable interprets the result of reading the table's key.
+func (s *Service[S]) decodeTable(value []byte, version node.Version, err error) (t *shardtable.Table, _ node.Version, _ error) {
 	if errors.Is(err, clienterr.ErrNotFound) {
 		return shardtable.New(s.shards), version, nil
 	}

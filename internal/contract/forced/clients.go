@@ -21,7 +21,11 @@ var ErrOffline = errlike.New(kv.ErrConsistency, "the peer works offline, but thi
 type quorumKey struct{}
 
 // RequireQuorum returns a context in which the reads and scans of an rpc.Client fail with ErrOffline instead of
-// accepting an offline answer. Whatever deletes data because a key seems to be missing needs it.
+// accepting an offline answer.
+//
+// Internal callers get that by default, where they get their client: the server's own tasks, locks, services, and each
+// command of chord that is not listed as served offline. Only a released function that is handed a user's client, and
+// that acts on a missing or unchanged key, has to call RequireQuorum itself.
 func RequireQuorum(ctx context.Context) context.Context {
 	return context.WithValue(ctx, quorumKey{}, true)
 }
