@@ -14,6 +14,8 @@ import (
 	"github.com/chordkv/chord/internal/contract/lateness"
 	"github.com/chordkv/chord/internal/load"
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/ring"
+	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/internal/link"
 )
 
@@ -126,4 +128,33 @@ func TestCallBackToLateServerShowsNothing(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The first server that a new client meets does not have to forward a large DoAll to all the others.
+func TestLargeDoAllGoesToTheOwners(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		r := newFakeRing(t, 40)
+		r.set(func() {
+			var refs []ring.Ref
+			for _, p := range r.members {
+				refs = append(refs, p.self)
+			}
+			for _, p := range r.members {
+				p.state = ring.NewState(p.self, node.DefaultConfig().Successors)
+				p.state.Ideal(refs)
+			}
+		})
+		pairs := make([]rpc.Pair, 300)
+		for i := range pairs {
+			pairs[i] = rpc.Pair{Key: fakeKey(i), Value: []byte("value")}
+		}
+		for _, answer := range r.client(nil).PutMany(t.Context(), pairs, node.LevelQuorum) {
+			if answer.Err != nil {
+				t.Fatal(answer.Err)
+			}
+		}
+		if got := look(r, func() int { return r.forwards }); got != 0 {
+			t.Errorf("got %d forwarded operations, want 0", got)
+		}
+	})
 }

@@ -50,11 +50,14 @@ type Client struct {
 	nearReads  atomic.Int64 // see noteNearRead
 	shortCalls atomic.Int32 // see UseOneConnection
 
-	ctx        context.Context // ends with Close
-	cancel     context.CancelFunc
-	closeOnce  sync.Once
-	closeErr   error
-	tasks      sync.WaitGroup
+	ctx         context.Context // ends with Close
+	cancel      context.CancelFunc
+	closeOnce   sync.Once
+	closeErr    error
+	tasks       sync.WaitGroup
+	readsOwners atomic.Bool   // see prepareMany
+	ownersRead  chan struct{} // closed when that has ended
+
 	mu         sync.Mutex  // guards helloRound, and ensures that no task starts after Close
 	helloRound *helloRound // the round in flight, or nil
 }
@@ -75,7 +78,7 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 	}
 	c := &Client{
 		cfg: cfg, servers: servers, table: newArcTable(cfg.MaxArcs), budget: newRetryBudget(cfg, time.Now()),
-		timers: timers, lateness: late,
+		timers: timers, lateness: late, ownersRead: make(chan struct{}),
 		scanReads: semaphore.NewWeighted(maxScanReads), laterRanges: semaphore.NewWeighted(maxLaterRanges),
 	}
 	c.refresher.wake, c.refresher.next = make(chan struct{}, 1), make(chan struct{})
@@ -170,6 +173,10 @@ func (c *Client) do(ctx context.Context, op node.Op) (node.Result, error) {
 	a.resetDeadline(ctx, a.start)
 	if err := c.check(ctx, &a); err != nil {
 		return node.Result{}, err
+	}
+	if waited := c.prepareMany(ctx, &op); waited {
+		a.start = time.Now()
+		a.resetDeadline(ctx, a.start)
 	}
 	// The batcher may still read the operation after the caller has stopped waiting, so it gets a copy.
 	n := len(op.Key)

@@ -21,8 +21,8 @@
 //   - do.go is the retry loop. retry.go classifies failures, and has the backoff and the retry budget. error.go defines
 //     OpError, and ringclock.go supplies the deadlines of writes.
 //   - calls.go makes single RPCs. servers.go tracks the known servers and their health, and owners.go caches the owners
-//     of key ranges, which nearreads.go looks up for a client that only reads. here.go connects to a server in the same
-//     program, and shortcalls.go spares a short program its second connection.
+//     of key ranges, which nearreads.go looks up for a client that only reads, and manyowners.go for a large DoAll.
+//     here.go connects to a server in the same program, and shortcalls.go spares a short program its second connection.
 //   - refresh.go keeps the known servers up to date, and replacement.go follows a ring that has been replaced. hedge.go
 //     finds a server that responds, and names.go deals with slow or stale DNS.
 //   - many.go executes many operations at once, and largevalue.go labels the operations on parts of a large value.

@@ -65,6 +65,7 @@ func (c *Client) DoAll(ctx context.Context, ops []node.Op) []node.Answer {
 // the end, so that they do not hold up the others.
 func DoAll(ctx context.Context, do func(context.Context, node.Op) (node.Result, error), ops []node.Op) []node.Answer {
 	answers := make([]node.Answer, len(ops))
+	ctx = context.WithValue(ctx, sizeKey{}, len(ops))
 	postponed := doChains(context.WithValue(ctx, postponeKey{}, true), do, ops, ChainsOf(ops), answers)
 	doChains(ctx, do, ops, postponed, answers)
 	return answers
