@@ -202,6 +202,8 @@ func memoryHigh(cgroups string, mounts []*procfs.MountInfo) uint64 {
 
 const (
 	memoryInterval = 500 * time.Millisecond
+	// ampleInterval applies while a quarter of the memory, and at least ampleKiB, is available.
+	ampleInterval, ampleKiB = 2 * time.Second, 4 << 20
 	// memoryReserve is the part of the machine's memory below which there is hardly any left.
 	memoryReserve = 16
 	// freeMemoryInterval is the time between attempts to return free heap memory to a machine that is short of it.
@@ -217,10 +219,14 @@ func watchMemory(ctx context.Context, capacity *store.Capacity, log zerolog.Logg
 		return
 	}
 	var lastFreed time.Time
-	for sleepFor(ctx, memoryInterval) {
+	for pause := memoryInterval; sleepFor(ctx, pause); {
 		info, err := machine.Meminfo()
 		if err != nil {
 			return
+		}
+		pause = memoryInterval
+		if info.MemTotal != nil && info.MemAvailable != nil && *info.MemAvailable > max(*info.MemTotal/4, ampleKiB) {
+			pause = ampleInterval
 		}
 		short := isShort(info)
 		if capacity.SetShort(short) {
