@@ -40,7 +40,7 @@ func (p *Process) checkCPU(ctx context.Context, now time.Time) {
 	if own.Starved < starvedShare || now.Sub(health.compared) < p.env.Config.RingTimeout {
 		return
 	}
-	health.compared = now
+	health.compared = now.Add(p.env.Lateness.Grace("")) // a comparison calls all replicas, so it backs off
 	replaceable := p.othersAre(ctx, func(g *kv.Granted) bool { return hasHealthyStore(g) && wouldServeBetter(g.CPU, own) })
 	// A shortage that has affected all servers may have ended before the peers responded. The operator may also have
 	// begun to stop this server, which must then not return by itself.

@@ -15,9 +15,12 @@ type setLateness struct {
 	lateness.Unmeasured
 	grace time.Duration
 	cpu   atomic.Pointer[node.CPU]
+
+	widespread atomic.Bool
 }
 
 func (s *setLateness) Grace(string) time.Duration { return s.grace }
+func (s *setLateness) Widespread() bool           { return s.widespread.Load() }
 func (s *setLateness) CPU() node.CPU              { return *s.cpu.Load() }
 
 func measured(starved, used float64) *node.CPU {
@@ -127,5 +130,20 @@ func TestBusyServerIsNotReplaced(t *testing.T) {
 		c.setFault(procs[0].addr, errSilent)
 		c.ideal(2 * time.Minute)
 		c.wantAll(c.putMany(10))
+	})
+}
+
+// On an overloaded machine, a server that happens to be the slowest for a moment starts no elections.
+func TestNoServerStepsAsideWhileManyRunLate(t *testing.T) {
+	inCluster(t, 614, node.DefaultConfig(), func(c *cluster) {
+		procs, signals := c.withLateness(time.Second)
+		signals[0].widespread.Store(true)
+		signals[0].cpu.Store(measured(0.9, 0.1))
+		time.Sleep(10 * time.Second)
+		if c.isAside(procs[0]) {
+			c.t.Error("the server has stepped aside")
+		}
+		signals[0].widespread.Store(false)
+		c.awaitAside(procs[0], true, 3*time.Second)
 	})
 }

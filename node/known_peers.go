@@ -75,7 +75,7 @@ func (p *Process) noteSoon() {
 // returned but that the server does not know as a peer. If a ring member responds there, meet calls Process.Meet.
 func (r *peerWatcher) meet(ctx context.Context) {
 	p := r.Process
-	if !p.env.Ready() || p.env.Config.PlainMaintenance {
+	if !p.env.Ready() || p.env.Config.PlainMaintenance || p.env.Backoff() > 0 { // all servers would call the same seeds
 		return
 	}
 	named, known := r.Around.Look(ctx).Addrs, p.ring.Known()

@@ -20,6 +20,9 @@ const (
 	// manyPeers is the number of late peers from which all peers get grace. The servers then probably share their
 	// processors, and in a large ring, a late server cannot warn all others in time.
 	manyPeers = 3
+	// If crowdPeers are late at once, their grace ends gradually, with crowdHalfLife. Most servers become punctual as soon as
+	// they back off, but the few that have a backlog would be overrun again if the others resumed right away.
+	crowdPeers, crowdHalfLife = 12, 8 * time.Second
 )
 
 // Timers is the part of a kv.Runtime that Lateness uses.
@@ -42,9 +45,11 @@ type Lateness struct {
 	warn    func(grace time.Duration)
 
 	// Only the timer's function uses these fields.
-	history   lateHistory
-	warned    time.Time
-	needAlarm bool // a timer has been late, which never happens in virtual time
+	history    lateHistory
+	warned     time.Time
+	crowdGrace time.Duration
+	crowdSeen  time.Time
+	needAlarm  bool // a timer has been late, which never happens in virtual time
 
 	mu       sync.Mutex
 	grace    time.Duration // of this server
@@ -62,7 +67,7 @@ type lateWarning struct {
 }
 
 // WatchLateness starts a measurement, which continues for as long as the timers fire. While the process runs late, it
-// calls warn once a second, or less often if many peers are about as late. That function must pass the grace on to the
+// calls warn once a second, unless many peers are about as late. That function must pass the grace on to the
 // peers, and must not block.
 func WatchLateness(timers Timers, warn func(grace time.Duration)) *Lateness {
 	return watchLateness(timers, setAlarm, platform.CPUTime, warn)
@@ -87,7 +92,7 @@ func watchLateness(timers Timers, alarm func(time.Duration, func()), cpuTime fun
 func (l *Lateness) sampleAfter(interval time.Duration) {
 	due := l.timers.Steady().Add(interval)
 	rang := make(chan time.Time, 1)
-	if l.needAlarm {
+	if l.needAlarm && !l.Widespread() { // the alarm doubles the cost, and the shortage is then beyond doubt
 		l.alarm(interval, func() { rang <- l.timers.Steady() })
 	}
 	l.timers.AfterFunc(interval, func() {
@@ -116,14 +121,17 @@ func (l *Lateness) publish(now time.Time) {
 	l.mu.Lock()
 	l.grace, l.cpu = grace, cpu
 	maps.DeleteFunc(l.warnings, func(_ string, w lateWarning) bool { return now.After(w.until) })
-	common := commonGrace(l.warnings)
+	common, remembered := commonGrace(l.warnings), l.crowdGrace>>(now.Sub(l.crowdSeen)/crowdHalfLife)
+	if len(l.warnings) >= crowdPeers && common >= remembered {
+		l.crowdGrace, l.crowdSeen = common, now
+	}
+	if remembered >= lateness.MinWarning {
+		common = max(common, remembered)
+	}
 	l.common = common
 	l.mu.Unlock()
-	pause := warnEvery
-	if 2*common >= grace { // the peers grant that much anyway
-		pause = warningFor
-	}
-	if grace >= lateness.MinWarning && now.Sub(l.warned) >= pause {
+	granted := 2*common >= grace // ordinary RPCs keep telling the peers of that much
+	if grace >= lateness.MinWarning && !granted && now.Sub(l.warned) >= warnEvery {
 		l.warned = now
 		l.warn(grace)
 	}
@@ -154,6 +162,13 @@ func (l *Lateness) Hear(peer string, grace time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.warnings[peer] = lateWarning{min(grace, lateness.MaxGrace), until}
+}
+
+// Widespread implements lateness.Signal.
+func (l *Lateness) Widespread() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.common >= lateness.MinWarning
 }
 
 // CPU implements lateness.Signal.

@@ -173,7 +173,7 @@ func TestIdleProcessTakesFewSamples(t *testing.T) {
 	}
 }
 
-// If several peers are late, all get grace, and a server that is no later than they are warns less often.
+// If several peers are late, all get grace, and a server that is no later than they are sends no warnings.
 func TestManyLatePeers(t *testing.T) {
 	const ms = time.Millisecond
 	m := newLateMachine()
@@ -190,7 +190,24 @@ func TestManyLatePeers(t *testing.T) {
 		}
 		m.run(time.Second, 5*ms, 100*ms)
 	}
-	if m.warnings < 15 || m.warnings > 25 {
-		t.Errorf("got %d warnings in a minute, want about 20", m.warnings)
+	if m.warnings > 0 || !m.Widespread() {
+		t.Errorf("got %d warnings, want none; widespread is %t", m.warnings, m.Widespread())
+	}
+}
+
+// Only the grace of a crowd outlasts its warnings, so a small ring fails over as fast as ever right after a burst of load.
+func TestGraceOfACrowdEndsGradually(t *testing.T) {
+	for peers, want := range map[int]time.Duration{crowdPeers - 1: 0, crowdPeers: 2 * time.Second} {
+		m := newLateMachine()
+		for i := range peers {
+			m.Hear(string(rune('a'+i)), 4*time.Second)
+		}
+		m.run(warningFor+crowdHalfLife+time.Second, 1, 1)
+		if got := m.Grace("other"); got != want {
+			t.Errorf("after %d peers were late, got the grace %v, want %v", peers, got, want)
+		}
+		if m.run(time.Minute, 1, 1); m.Grace("other") != 0 || m.Widespread() {
+			t.Errorf("a minute later, got the grace %v", m.Grace("other"))
+		}
 	}
 }

@@ -1,6 +1,7 @@
 package reach_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -32,5 +33,26 @@ func TestProbesBackOffUnderLoad(t *testing.T) {
 	n.callFor("a", 2*timeout)
 	if got, want := n.Route("a"), (reach.Route{State: reach.Bridged, Via: "b"}); got != want {
 		t.Errorf("got the route %v, want %v", got, want)
+	}
+}
+
+// In a large ring, a burst of load that silences many peers for a moment starts one search, but a lasting silence gets its
+// verdict on time.
+func TestBurstStartsOneSearch(t *testing.T) {
+	n := newNetwork(t, ms)
+	for i := range 20 {
+		n.Answered(fmt.Sprint("other", i), ms)
+	}
+	for _, peer := range members {
+		n.hang(peer, true)
+		n.call(peer)
+	}
+	n.run(250 * ms)
+	if pings, search := len(members), len(members); n.sent != pings+search {
+		t.Errorf("got %d pings and probes, want %d and %d", n.sent, pings, search)
+	}
+	n.run(150 * ms)
+	if len(n.lost) != len(members) {
+		t.Errorf("after 400 ms, only %v are down", n.lost)
 	}
 }

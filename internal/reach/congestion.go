@@ -19,6 +19,8 @@ const (
 	congestionHalfLife  = 5 * time.Second
 	// recursWithin is how soon after overlapping silences the next ones must begin to indicate congestion.
 	recursWithin = 5 * time.Second
+	// searchingFor is long enough for the measurement of lateness to follow a burst of load.
+	searchingFor = 3 * time.Second
 	// maxCongestedStep is so long that calls end by their own timeouts before a search begins.
 	maxCongestedStep = 2 * time.Second
 )
@@ -32,6 +34,11 @@ type congestion struct {
 	at              time.Duration // the time up to which decay has been applied
 	ended           time.Duration // when the latest silence ended
 	firstOverlap    time.Duration // when the first of the recent overlaps of two silences was seen; 0 if none was
+
+	// A burst of load makes many peers silent well before any measurement shows it. In a large ring, the search for one
+	// peer therefore makes the Table back off for all others, for searchingFor.
+	searched      *peer
+	searchedUntil time.Duration
 }
 
 // decay shortens the silences for the time that has passed.
@@ -94,8 +101,13 @@ func (t *Table) graceStep(p *peer) time.Duration { return t.net.Grace(p.addr) / 
 
 // backsOff reports whether load is a likely cause of p's silence, so that probes must add as little to it as possible.
 func (t *Table) backsOff(p *peer) bool {
-	return t.congested() || t.net.Grace(p.addr) >= lateness.MinWarning
+	c := &t.congestion
+	searching := t.manyPeers() && c.searched != p && t.net.Now() < c.searchedUntil
+	return searching || t.congested() || t.net.Grace(p.addr) >= lateness.MinWarning
 }
+
+// manyPeers reports whether the ring is so large that the searches of all its servers can overload it by themselves.
+func (t *Table) manyPeers() bool { return len(t.peers) > maxBridges }
 
 // overloaded reports whether even a healthy p may fail to accept a connection in time.
 func (t *Table) overloaded(p *peer) bool { return t.congested() || t.graceStep(p) > maxStep }

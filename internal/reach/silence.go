@@ -21,7 +21,7 @@ const (
 	// ping gets as many steps as any other call.
 	suspectSearchAfter = pingAfter + searchAfter
 	// slowSearchAfter replaces both thresholds for a peer that has responded only after a search had begun. It applies
-	// for the duration slowFor.
+	// for the duration slowFor, and in a large ring while the Table backs off.
 	slowSearchAfter = 6
 	slowFor         = 10 * time.Second
 )
@@ -96,16 +96,25 @@ func (t *Table) countStep(p *peer, late, paused bool) {
 		return
 	case s.steps >= t.searchStep(p) && s.search == nil:
 		t.startSearch(p)
-	case s.steps == pingAfter:
+		t.congestion.searched, t.congestion.searchedUntil = p, t.net.Now()+searchingFor
+	case s.steps == t.pingStep(p):
 		t.net.Ping(p.addr)
 	}
 	t.nextStep(p)
 }
 
+// pingStep returns the number of silent steps after which p is pinged.
+func (t *Table) pingStep(p *peer) int {
+	if t.manyPeers() && t.overloaded(p) {
+		return 2 * pingAfter
+	}
+	return pingAfter
+}
+
 // searchStep returns the number of silent steps after which the search for another route to p begins.
 func (t *Table) searchStep(p *peer) int {
 	switch {
-	case t.net.Now() < p.slowUntil:
+	case t.net.Now() < p.slowUntil, t.manyPeers() && t.backsOff(p):
 		return slowSearchAfter
 	case p.silence.suspect:
 		return suspectSearchAfter

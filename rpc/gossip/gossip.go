@@ -225,13 +225,17 @@ func (g *Gossip) settings(cfg Config, log zerolog.Logger) *memberlist.Config {
 	if cfg.Certificates != nil {
 		c.UDPBufferSize -= access.PacketOverhead
 	}
-	c.Logger = newLog(log, g.listener.stop, g.watch.address)
+	c.Logger = newLog(log.Hook(unlessLate{g.listener}), g.listener.stop, g.watch.address)
 	c.EnableCompression = false // messages are small
 	c.ProbeInterval, c.ProbeTimeout, c.SuspicionMult = cfg.ProbeInterval, cfg.ProbeTimeout, cfg.Suspicion
 	c.GossipInterval, c.PushPullInterval, c.GossipToTheDeadTime = cfg.SpreadInterval, cfg.SyncInterval, cfg.Linger
 	c.RetransmitMult = cfg.Retransmit
 	c.AwarenessMaxMultiplier = maxAwareness
 	c.TCPTimeout = streamTimeout
+	c.DisableTcpPingsForNode = func(string) (disable bool) { // memberlist's only hook between a failed probe and that ping
+		g.listener.backOff()
+		return false
+	}
 	// A process is its id, not its address: as soon as the old address is known to be dead, the new one is taken.
 	c.DeadNodeReclaimTime = time.Nanosecond
 	return c

@@ -15,6 +15,8 @@ type runsLate struct{ lateness.Unmeasured }
 
 func (runsLate) Grace(string) time.Duration { return 3 * time.Second }
 
+func (runsLate) Widespread() bool { return true }
+
 // memberlist sets a deadline for the ping on a stream that precedes a suspicion.
 func TestStreamsGetTheGrace(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
@@ -41,10 +43,15 @@ func TestStreamsGetTheGrace(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		began := time.Now()
-		_ = conn.SetDeadline(began.Add(time.Second))
-		if _, err := io.ReadAll(conn); time.Since(began) != 4*time.Second {
-			t.Errorf("got %v after %v, want a timeout after 4s", err, time.Since(began))
+		for backOff, want := range map[bool]time.Duration{false: 4 * time.Second, true: 6*time.Second + streamTimeout} {
+			began := time.Now()
+			if backOff {
+				l.backOff()
+			}
+			_ = conn.SetDeadline(began.Add(time.Second))
+			if _, err := io.ReadAll(conn.(*dialed).Conn); time.Since(began) != want {
+				t.Errorf("got %v after %v, want a timeout after %v", err, time.Since(began), want)
+			}
 		}
 	})
 }

@@ -102,11 +102,30 @@ type listenerInternals struct{ l *Listener }
 // on a stream. An overloaded machine therefore slows the probes down, instead of making them report deaths.
 func (i listenerInternals) SetLateness(s lateness.Signal) { i.l.lateness.Store(&s) }
 
-func (l *Listener) grace() time.Duration {
+func (l *Listener) signal() lateness.Signal {
 	if s := l.lateness.Load(); s != nil {
-		return (*s).Grace(lateness.AnyPeer)
+		return *s
 	}
-	return 0
+	return lateness.Unmeasured{}
+}
+
+// withGrace extends the timeout of a stream. It is negative if backOff has used it up.
+func (l *Listener) withGrace(timeout time.Duration) time.Duration {
+	if timeout < 0 {
+		timeout = streamTimeout
+	}
+	return timeout + l.signal().Grace(lateness.AnyPeer)
+}
+
+// backOff delays the ping on a stream, and with it all further probes, while many servers run late. Most probes then miss
+// their timeout, and each of those pings costs a handshake.
+func (l *Listener) backOff() {
+	if s := l.signal(); s.Widespread() {
+		select {
+		case <-time.After(s.Grace(lateness.AnyPeer)):
+		case <-l.stop:
+		}
+	}
 }
 
 // Addr returns the bound address as HOST:PORT.
@@ -274,7 +293,7 @@ type trackedConn struct {
 // SetDeadline implements net.Conn, and adds the grace.
 func (c *trackedConn) SetDeadline(t time.Time) error {
 	if !t.IsZero() {
-		t = t.Add(c.l.grace())
+		t = time.Now().Add(c.l.withGrace(time.Until(t)))
 	}
 	return c.Conn.SetDeadline(t)
 }
@@ -322,7 +341,7 @@ func (l *Listener) StreamCh() <-chan net.Conn { return l.streams }
 
 // DialTimeout implements memberlist.Transport.
 func (l *Listener) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), timeout+l.grace())
+	ctx, cancel := context.WithTimeout(context.Background(), l.withGrace(timeout))
 	defer cancel()
 	conn, err := network.Dial(network.WithCaller(ctx, l.tcp.Addr().String()), "tcp", addr)
 	if err != nil {

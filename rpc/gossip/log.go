@@ -4,9 +4,12 @@ import (
 	"bytes"
 	"log"
 	"regexp"
+	"strings"
 	"time"
 
 	"github.com/rs/zerolog"
+
+	"github.com/chordkv/chord/internal/contract/lateness"
 )
 
 // memberlist's log is rate-limited, because it logs every malformed packet that anyone sends.
@@ -20,6 +23,16 @@ const (
 // their addresses in them, which address knows: their names say nothing to people.
 func newLog(to zerolog.Logger, ended <-chan struct{}, address func(name string) string) *log.Logger {
 	return log.New(logWriter{to.Sample(&zerolog.BurstSampler{Burst: logBurst, Period: logPeriod}), ended, address}, "", 0)
+}
+
+// unlessLate drops the warning with which memberlist blames the network for a missed probe, while servers run late.
+type unlessLate struct{ listener *Listener }
+
+// Run implements zerolog.Hook.
+func (u unlessLate) Run(e *zerolog.Event, _ zerolog.Level, message string) {
+	if strings.HasSuffix(message, "network may be misconfigured") && u.listener.signal().Grace(lateness.AnyPeer) > 0 {
+		e.Discard()
+	}
 }
 
 type logWriter struct {

@@ -25,6 +25,8 @@ type Signal interface {
 	Grace(peer string) time.Duration
 	// Hear records the grace for which a peer has asked, or that a slow attempt to connect to it needs.
 	Hear(peer string, grace time.Duration)
+	// Widespread reports whether several peers run late, so that the servers probably share overloaded processors.
+	Widespread() bool
 	// CPU describes this server's recent access to its processors.
 	CPU() kv.CPU
 }
@@ -37,6 +39,9 @@ func (Unmeasured) Grace(string) time.Duration { return 0 }
 
 // Hear implements Signal.
 func (Unmeasured) Hear(string, time.Duration) {}
+
+// Widespread implements Signal.
+func (Unmeasured) Widespread() bool { return false }
 
 // CPU implements Signal.
 func (Unmeasured) CPU() kv.CPU { return kv.CPU{} }

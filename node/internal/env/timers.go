@@ -4,12 +4,23 @@ import (
 	"context"
 	"sync/atomic"
 	"time"
+
+	"github.com/chordkv/chord/internal/contract/lateness"
 )
 
 // Jitter returns a random duration within 25% of d, so that the periodic tasks of different servers do not align. A
 // positive delay stays positive. Otherwise a task that waits for the rest of a period would stop a virtual clock.
 func (e *Env) Jitter(d time.Duration) time.Duration {
 	return max(d*3/4+time.Duration(e.Runtime.Uint64()%uint64(d/2+1)), min(d, 1))
+}
+
+// Backoff returns how much longer periodic maintenance should pause. While many servers run late, its RPCs would take the
+// CPU time that the latest of them need to catch up.
+func (e *Env) Backoff() time.Duration {
+	if !e.Lateness.Widespread() {
+		return 0
+	}
+	return e.Lateness.Grace(lateness.AnyPeer)
 }
 
 // Every runs f after an initial delay, and then repeatedly until the server stops. Each call of f returns the delay

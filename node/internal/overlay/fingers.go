@@ -12,6 +12,9 @@ import (
 // A pass refreshes all fingers in clockwise order, one every Config.FixFingersInterval. The pause between two passes is
 // ten times as long, unless Config.PlainMaintenance is set.
 func (n *Node) FixFinger(ctx context.Context) time.Duration {
+	if pause := n.overlay.Backoff(); pause > 0 { // fingers only shorten lookups, and each may need new connections
+		return pause
+	}
 	interval := n.overlay.Config.FixFingersInterval
 	plain := n.overlay.Config.PlainMaintenance
 	pause := 10 * interval

@@ -27,7 +27,7 @@ func (n *Node) StabilizeAfter(d time.Duration) {
 		const maxDoublings = 16
 		interval := n.overlay.Config.StabilizeInterval
 		doublings := min(n.rounds.Add(1)-1, maxDoublings)
-		n.StabilizeAfter(max(interval, min(interval<<doublings, n.overlay.Config.StabilizeQuiet)))
+		n.StabilizeAfter(max(interval, min(interval<<doublings, n.overlay.Config.StabilizeQuiet)) + n.overlay.Backoff())
 	})
 }
 

@@ -27,8 +27,8 @@ const (
 	queuedGraceFactor = 4
 	// slowHandshake is the duration from which a handshake that makes progress earns the peer grace.
 	slowHandshake = time.Second
-	// maxAttemptTime limits an attempt that keeps waiting for a turn or making progress.
-	maxAttemptTime = 30 * time.Second
+	// MaxAttemptTime limits an attempt that keeps waiting for a turn or making progress.
+	MaxAttemptTime = 30 * time.Second
 )
 
 // errSilentHandshake is the error of a connection that was closed because its handshake made no progress.
@@ -123,6 +123,9 @@ func (p *liveness) holdTurn(ctx context.Context) {
 
 // watchHandshake resets conn if nothing arrives on it for connectTimeout before ctx ends. It counts intervals instead of
 // reading the clock, so that a pause of this process does not count against the peer.
+//
+// While many servers run late, it keeps waiting. The peer's kernel has accepted the connection, and the peer would do the
+// work of an abandoned handshake anyway, before that of the next one.
 func (p *liveness) watchHandshake(ctx context.Context, conn *countedConn) {
 	var took, silence time.Duration
 	for seen := int64(0); sleep(ctx, stallInterval); {
@@ -133,7 +136,7 @@ func (p *liveness) watchHandshake(ctx context.Context, conn *countedConn) {
 			if took >= slowHandshake {
 				p.excuse(took)
 			}
-		} else if silence >= connectTimeout+p.lateness.Grace(p.addr) {
+		} else if silence >= connectTimeout+p.lateness.Grace(p.addr) && !p.lateness.Widespread() {
 			conn.reset(errSilentHandshake)
 			return
 		}

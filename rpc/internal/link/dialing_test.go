@@ -18,7 +18,10 @@ import (
 type excuses struct {
 	lateness.Unmeasured
 	own, heard atomic.Int64
+	widespread atomic.Bool
 }
+
+func (e *excuses) Widespread() bool { return e.widespread.Load() }
 
 func (e *excuses) Hear(_ string, grace time.Duration) { e.heard.Store(int64(grace)) }
 
@@ -127,6 +130,16 @@ func TestHandshakeEndsOnlyBySilence(t *testing.T) {
 				t.Fatalf("the handshake was given up in step %d", step)
 			}
 		}
+	})
+}
+
+func TestHandshakeWaitsWhileManyRunLate(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
+		here, _, ended := pipeTo(t.Context(), t, 0)
+		signal := here.(*pingedConn).liveness.lateness.(*excuses)
+		signal.widespread.Store(true)
+		time.AfterFunc(20*time.Second, func() { signal.widespread.Store(false) })
+		wantReset(t, ended, errSilentHandshake, 20*time.Second)
 	})
 }
 

@@ -83,7 +83,7 @@ type framesStream struct {
 
 // open opens a frames stream.
 func (l *Link) open(ctx context.Context, method string) (*framesStream, error) {
-	setup, cancel := context.WithTimeout(ctx, maxAttemptTime)
+	setup, cancel := context.WithTimeout(ctx, MaxAttemptTime)
 	defer cancel()
 	raw, err := l.liveness.attempt(WithBulk(setup), l.addr, MaxBackpressure)
 	if err != nil {

@@ -69,7 +69,7 @@ func ReconnectQuickly() grpc.DialOption { return reconnect(minReconnect, connect
 // peer's silence and adds the grace. It must not be combined with grpc.WithContextDialer.
 func WithGrace() []grpc.DialOption {
 	return []grpc.DialOption{
-		reconnect(maxReconnect, maxAttemptTime),
+		reconnect(maxReconnect, MaxAttemptTime),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: keepaliveTime, Timeout: keepaliveTimeout + 2*lateness.MaxGrace}),
 	}
 }

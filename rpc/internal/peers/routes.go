@@ -105,6 +105,9 @@ func (rs *routes) Ping(addr string) {
 
 // Probe implements reach.Network.
 func (rs *routes) Probe(addr, via string, timeout time.Duration, done func(reach.Answer)) {
+	if self.LatenessOf(rs.peers.local).Widespread() { // the table shares this probe, so the peer gets only one handshake
+		timeout = link.MaxAttemptTime
+	}
 	rs.attempt(timeout, done, func(ctx context.Context) reach.Answer { return rs.probe(ctx, addr, via) })
 }
 

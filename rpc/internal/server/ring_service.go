@@ -50,6 +50,9 @@ func (r ringService) Hello(ctx context.Context, m *chordv1.HelloRequest) (*chord
 		answer.EarlierJoiners = r.enqueue(m.GetSelf())
 	}
 	if m.GetCallBack() {
+		if self.LatenessOf(r.s.local).Widespread() { // every server that is slow to join asks its seeds for this handshake
+			return nil, wire.ErrOverloaded
+		}
 		outcome, err := r.s.callBack(ctx, m.GetSelf())
 		if err != nil {
 			return nil, err
