@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/chordkv/chord/internal/testutil/raced"
 )
 
 func TestPercentFor(t *testing.T) {
@@ -72,7 +74,7 @@ func TestPaceHeap(t *testing.T) {
 }
 
 func TestQuietServerKeepsLittleGarbage(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
 		collections, percent := make(chan uint64), make(chan int, 1)
 		defer close(collections)
 		go followCollections(collections, func(p int) { percent <- p })
