@@ -120,7 +120,7 @@ func (s *secretSource) secrets(ctx context.Context, known access.File) ([]access
 	case !s.cfg.encrypts():
 		return nil, nil
 	}
-	if err := s.cfg.checkSecretSource(known, s.data.HasPeers()); err != nil {
+	if err := s.cfg.checkSecretSource(known, len(s.data.Peers()) > 0); err != nil {
 		return nil, err
 	}
 	s.founded = true

@@ -12,9 +12,16 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/chordkv/chord/internal/contract"
+	"github.com/chordkv/chord/internal/host/address"
 	"github.com/chordkv/chord/internal/host/archive"
 	"github.com/chordkv/chord/internal/host/telemetry"
 	"github.com/chordkv/chord/internal/observe/dash"
+	"github.com/chordkv/chord/internal/observe/doctor"
+	"github.com/chordkv/chord/internal/observe/eventlog"
+	"github.com/chordkv/chord/internal/reach"
+	"github.com/chordkv/chord/node"
+	chordv1 "github.com/chordkv/chord/proto/chord/v1"
+	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
 )
 
@@ -106,4 +113,138 @@ func (a *admin) close() {
 		a.grpc.Stop()
 	}
 	_ = a.http.Close() // its errors are those of connections that are cut on purpose
+}
+
+// newWitness returns what remembers how the process was, for whoever looks at the ring.
+func (p *process) newWitness(log *eventlog.Log, m *rpc.Metrics) *dash.Witness {
+	return dash.NewWitness(dash.WitnessOptions{
+		Log: log, Now: p.local.Now, Activity: p.activity,
+		Status:   func() *chordv1.StatusResponse { return p.server.Status() },
+		Repaired: p.counted.CopiedBytes,
+		Static: func(o *chordv1.ObserveResponse) {
+			sizes := p.upgrade.Limits().Shared(p.upgrade.Step())
+			o.MaxKeyBytes, o.MaxValueBytes = uint32(sizes.Key), uint32(sizes.Value)
+			if p.standing.stopping() { // other stopping servers must not count on this one; see findReceivers
+				o.Status.Ready, o.Status.Draining = false, true
+			}
+			o.Links = linksToProto(p.reach.Links())
+			o.Settings, o.Troubles = p.sharedSettings(), append(p.otherRing.troubles(), p.address.Troubles()...)
+			o.Relay = p.address.Status()
+			o.Connections, o.Load = p.connections.status(), loadStatus(p.admission)
+			_, panics := m.Failures()
+			o.Panics, o.RefusedByClock = int64(panics), p.counted.RefusedByClock()
+			if records := p.data.Pebble(); records != nil {
+				disk := records.Metrics()
+				o.CorruptReads, o.TreeErrors, o.LostStretches = int64(disk.CorruptRecords), int64(disk.TreeErrors), int64(disk.Lost)
+				inner := records.Internal(contract.InModule{})
+				o.Troubles = appendFailures(o.Troubles, doctor.SalvageTrouble, inner.SalvageFailures())
+				o.Troubles = appendFailures(o.Troubles, doctor.DiskTrouble, inner.DiskFailures())
+				o.Troubles = append(o.Troubles, p.data.DeletedFiles(inner)...)
+			}
+		},
+	})
+}
+
+// appendFailures appends a trouble for a series of failures, unless the series is empty.
+func appendFailures(troubles []*chordv1.Trouble, kind string, f contract.Failures) []*chordv1.Trouble {
+	if f.Count == 0 {
+		return troubles
+	}
+	return append(troubles, &chordv1.Trouble{Kind: kind, Text: f.Err.Error(), Count: uint32(f.Count), FirstMs: f.First.UnixMilli(), LastMs: f.Last.UnixMilli()})
+}
+
+// linksToProto never returns nil, because an unset field identifies a server of an older version.
+func linksToProto(links []reach.Link) *chordv1.PeerLinks {
+	m := &chordv1.PeerLinks{}
+	for _, l := range links {
+		m.Indirect = append(m.Indirect, &chordv1.PeerLink{Addr: l.Peer, State: l.State.String(), Via: l.Via, ForMs: l.For.Milliseconds(), Calling: l.Calling})
+	}
+	return m
+}
+
+// newDashboard returns the page for browsers.
+func (p *process) newDashboard() *dash.Dashboard {
+	o := dash.Options{
+		Log: p.log.With().Str("part", "dashboard").Logger(), Self: p.local.Identity.String(), Zone: p.cfg.Zone, Witness: p.witness,
+		Cluster: func() string {
+			id, _ := p.local.Cluster()
+			return id.String()
+		},
+		Ask: p.peers.Observe, Client: p.localClient.client, Examine: doctor.Examine,
+		DownloadBytes: p.budget.reads / 2,
+		Lookup: func(ctx context.Context, id ring.ID) (node.Lookup, error) {
+			return p.core.LookupBy(ctx, node.Iterative, id)
+		},
+		Fetch: func(ctx context.Context, to ring.Ref, wants []node.Want) ([]node.Found, error) {
+			who := node.Member{Addr: to.Addr} // whoever it is by now
+			if to.Addr == p.local.Addr {
+				return p.core.Fetch(ctx, who, node.Ballot{}, wants)
+			}
+			return p.peers.Fetch(ctx, who, node.Ballot{}, wants)
+		},
+		Replicas: p.cfg.Replicas, MaxValueBytes: p.upgrade.Limits().Affordable,
+	}
+	o.Encrypted = p.encryption.guard != nil
+	o.Walk = p.walkRing
+	o.Gossips = func() bool { return p.gossipListener != nil && !p.address.HasGuests() }
+	if p.options.Lab != nil {
+		o.Lab = lab{p.options.Lab}
+	}
+	return dash.New(o)
+}
+
+// linkTo returns where browsers on this machine see the ring.
+func (p *process) linkTo(still func() error) (string, error) {
+	host, port, err := net.SplitHostPort(p.local.AdminAddr)
+	if err != nil {
+		return "", err
+	}
+	if address.IsUnspecified(host) {
+		host = "127.0.0.1"
+	}
+	url := "http://" + net.JoinHostPort(host, port) + "/"
+	if p.encryption.guard == nil {
+		return url, nil
+	}
+	token, err := p.admin.dashboard.Link(still)
+	return url + "#token=" + token, err
+}
+
+// walkRing returns where all processes of the ring are.
+func (p *process) walkRing(ctx context.Context) ([]string, error) {
+	client, err := p.localClient.client()
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+	members, err := client.Ring(ctx, nil)
+	var addrs []string
+	for _, m := range members {
+		addrs = append(addrs, m.Node.Addr)
+	}
+	return addrs, err
+}
+
+// lab words the errors of a Lab as the dashboard has them.
+type lab struct{ *Lab }
+
+// Start implements dash.Lab.
+func (l lab) Start() (id, addr string, err error) {
+	id, addr, err = l.Lab.Start()
+	return id, addr, problemOf(err)
+}
+
+// Kill implements dash.Lab.
+func (l lab) Kill(id string) error { return problemOf(l.Lab.Kill(id)) }
+
+func problemOf(err error) error {
+	switch {
+	case errors.Is(err, ErrNoSuchProcess):
+		return &dash.Problem{Status: http.StatusNotFound, Code: "NOT_FOUND", Message: err.Error()}
+	case errors.Is(err, ErrLastProcess):
+		return &dash.Problem{Status: http.StatusConflict, Code: "LAST", Message: err.Error()}
+	case errors.Is(err, ErrLabFull):
+		return &dash.Problem{Status: http.StatusServiceUnavailable, Code: "CROWDED", Message: err.Error(), Retryable: true}
+	}
+	return err
 }

@@ -208,9 +208,6 @@ func (d *Dir) SaveAddr(addr string) {
 // FormerAddr is like the function FormerAddr.
 func (d *Dir) FormerAddr() string { return FormerAddr(d.path) }
 
-// HasPeers reports whether the directory names other servers, even if they are those of a backup.
-func (d *Dir) HasPeers() bool { return d.dir != nil && len(d.dir.Peers()) > 0 }
-
 // AdoptedPeerToPeer reports whether the server in a data directory has adopted --peer-to-peer. The program must then
 // configure it as a peer, unless the user has turned the setting off.
 func AdoptedPeerToPeer(dir string) bool {

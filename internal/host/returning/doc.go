@@ -4,8 +4,7 @@
 //
 //   - replica.go: forced elections, and setting records aside
 //   - losses.go: the server's ledger of possible losses
-//   - replay.go: replays, and their confirmation
+//   - replay.go: replays, their confirmation, and deleting what they have replaced
 //   - conflicts.go: copying the values that have lost to the ring
 //   - offline.go: serving clients without a quorum
-//   - free.go: deleting the blocks and pages of values that were replaced
 package returning
