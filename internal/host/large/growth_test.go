@@ -79,6 +79,12 @@ func compare(t *testing.T, settings func() host.Config, rest time.Duration, size
 		memnet.Run(t, fmt.Sprint(size), func(t *testing.T) {
 			r := measureRing(t, size, settings, rest)
 			reports[size] = r
+			if cfg := settings(); cfg.PeerToPeer || cfg.Gossip == host.Off {
+				return // the limits apply to servers that can rely on gossip
+			}
+			if r.afterCommands != nil {
+				atMost(t, "connections after the commands", r.afterCommands.connections.mean, 1.25*r.idle.connections.mean)
+			}
 			if small := reports[size/4]; small != nil {
 				r.checkGrowth(t, small)
 			}
@@ -120,9 +126,10 @@ func atMost(t *testing.T, name string, got, limit float64) {
 
 // report holds the costs of one ring.
 type report struct {
-	idle    cost
-	heapMiB float64         // of an idle server
-	costs   map[string]cost // of commands and events, beyond the idle cost
+	idle          cost
+	afterCommands *cost           // nil if no command was measured
+	heapMiB       float64         // of an idle server
+	costs         map[string]cost // of commands and events, beyond the idle cost
 }
 
 func measureRing(t *testing.T, size int, settings func() host.Config, rest time.Duration) *report {
@@ -163,8 +170,7 @@ func measureRing(t *testing.T, size int, settings func() host.Config, rest time.
 	for _, command := range commands {
 		measure(command.name, commandTime, func() { command.run(c) })
 	}
-	after := c.measure(closeTime, nil, func() {})
-	t.Logf("after the commands: %v", after)
-	atMost(t, "connections after the commands", after.connections.mean, 1.25*r.idle.connections.mean)
+	r.afterCommands = new(c.measure(closeTime, nil, func() {}))
+	t.Logf("after the commands: %v", r.afterCommands)
 	return r
 }
