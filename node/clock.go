@@ -3,6 +3,7 @@ package node
 import (
 	"time"
 
+	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/node/kv"
 )
 
@@ -59,4 +60,42 @@ func (p *Process) Newest() uint64 {
 		return 0
 	}
 	return p.replica.Clock.Last.Load()
+}
+
+// DoubtClock keeps a restarted peer that shares its keys from acting on its time until SettleClock has confirmed it. Like
+// the next two methods, it needs a Timekeeper.
+func (i internals) DoubtClock() {
+	if r := i.p.replica; r != nil && r.Promises.Restored() && !r.Alone() {
+		r.Clock.Doubt()
+	}
+}
+
+// AssumeSleep lets a peer that reaches no other follow a jump of its system clock, as far as its offline writes are
+// concerned. It reports whether there was such a jump.
+func (i internals) AssumeSleep() (jumped bool) {
+	if jumped = i.p.replica != nil && i.p.replica.Clock.Jumped(); jumped {
+		i.p.replica.Clock.Doubt()
+	}
+	return jumped
+}
+
+// SettleClock takes the place of Timekeeper.Compare on a peer. It reports false, and changes nothing, if no other peer has
+// responded, unless this one is a ring by itself.
+func (i internals) SettleClock(greetings []Greeting) bool {
+	p := i.p
+	var machines, members []time.Duration
+	for _, g := range greetings {
+		if g.Err != nil || g.Process.Process == p.env.Identity.Process {
+			continue
+		}
+		machines = append(machines, contract.ClockOffset(g.Ahead, g.Took, p.env.Config.MaxClockAhead))
+		if g.Member && g.SettlesTime && !g.RingTime.IsZero() {
+			members = append(members, g.Ahead+g.RingTime.Sub(g.Clock)) // too low, so that errors do not add up
+		}
+	}
+	if p.replica == nil || len(machines) == 0 && !(p.Ready() && p.Alone()) {
+		return false
+	}
+	p.replica.Clock.Settle(machines, members, p.replica.TimeUsed)
+	return true
 }

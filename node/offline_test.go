@@ -38,6 +38,7 @@ type laptop struct {
 
 	inspections int    // calls of forced.Ring.Inspect
 	fetches     int    // those of them that ask for values
+	offers      int    // records that it has offered to the ring
 	beforeRing  func() // if set, it runs before the ring executes a client's operation
 }
 
@@ -193,6 +194,11 @@ func (r blockRefuser) Inspect(ctx context.Context, keys [][]byte, bare bool) []f
 		r.l.fetches++
 	}
 	return r.Ring.Inspect(ctx, keys, bare)
+}
+
+func (r blockRefuser) Replay(ctx context.Context, offers []forced.Offer) []error {
+	r.l.offers += len(offers)
+	return r.Ring.Replay(ctx, offers)
 }
 
 // A round trip for each conflict would keep a laptop replaying for minutes.

@@ -70,6 +70,9 @@ func (p *Process) Status() Status {
 		return st
 	}
 	st.Watches, st.ClockError = p.replica.Watched.Load().Count(), p.replica.Clock.Trusted(p.replica.Clock.Read())
+	if p.env.Config.PeerToPeer && hlc.Unconfirmed(st.ClockError) { // the normal state of a peer that reaches no other
+		st.ClockError = nil
+	}
 	st.Store, st.StoreError, st.Strain = p.replica.Store.Stats(), p.replica.Store.Writable(), p.replica.Strained()
 	st.ShortOfCPU = p.health.active.Load() && p.health.starved.Load()
 	st.TombstoneGrace = p.owner.TombstoneGrace()

@@ -36,6 +36,10 @@ func (c *cluster) keepTime(p *process) node.Runtime {
 
 // compareClocks compares a server's clock with the clocks of all other servers.
 func (c *cluster) compareClocks(p *process) {
+	if c.cfg.PeerToPeer {
+		c.settleClock(p)
+		return
+	}
 	var others []time.Duration
 	for _, o := range c.all() {
 		if o != p {

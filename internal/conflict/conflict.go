@@ -24,6 +24,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/chordkv/chord/internal/contract/forced"
 	"github.com/chordkv/chord/internal/dataformat/keyspace"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
@@ -57,7 +58,7 @@ func (c *Conflict) ID() string {
 }
 
 // Author returns the first digits of the ID of the server that accepted the write. A replay may have changed the others.
-func (c *Conflict) Author() string { return fmt.Sprintf("%06x", c.Version.Origin>>40) }
+func (c *Conflict) Author() string { return fmt.Sprintf("%06x", forced.Author(c.Version)) }
 
 const headerPrefix = keyspace.ConflictPrefix + "{conflicts}"
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/host/telemetry"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
@@ -35,6 +36,7 @@ func newTimekeeper(machine node.Steadier, most time.Duration) timekeeper {
 // jumped. The process goes by the time that most of them have.
 type clockWatch struct {
 	timekeeper
+	peerToPeer  bool
 	workOffline bool
 	self        node.Identity
 	core        *node.Process
@@ -55,13 +57,16 @@ const (
 
 // greeted compares the clock with those of processes that have introduced themselves, unless it is known to be right.
 func (w *clockWatch) greeted(answers []node.Greeting) {
-	if !w.compared.Load() || w.Err() != nil {
+	if _, checked := w.Agreed(); !w.compared.Load() || w.Err() != nil || w.peerToPeer && !checked {
 		w.compareWith(answers) // before the process can give a version
 	}
 }
 
 // run compares the clock, until ctx ends.
 func (w *clockWatch) run(ctx context.Context) {
+	if w.peerToPeer { // A peer that is a ring by itself need not wait for those that have left.
+		w.compareWith(nil)
+	}
 	for {
 		answered := w.compare(ctx, w.core.Known())
 		w.isolated.Store(!answered)
@@ -86,20 +91,23 @@ func (w *clockWatch) run(ctx context.Context) {
 // answered since its last jump.
 func (w *clockWatch) report(answered bool) (ok bool) {
 	err, off := w.Err(), w.Off().Round(time.Millisecond)
-	if err == nil && off == 0 {
-		return true
-	}
 	_, checked := w.Agreed()
 	switch {
+	case err == nil && off == 0:
+		return checked
 	case err != nil:
 		w.throttle.Do("clock", func() {
 			w.log.Error().Err(err).Msg("rejecting writes because the servers' clocks disagree; synchronize this machine and its peers with NTP")
+		})
+	case answered && checked && w.peerToPeer:
+		w.throttle.Do("clock", func() {
+			w.log.Warn().Stringer("ahead", off).Msg("this machine's clock differs from the ring's time, which the peer uses instead; synchronize all clocks with NTP")
 		})
 	case answered && checked:
 		w.throttle.Do("clock", func() {
 			w.log.Error().Stringer("ahead", off).Msg("this machine's clock is wrong, so the server is using its peers' time; synchronize the clock with NTP")
 		})
-	case !checked:
+	case !checked && off > 0:
 		text := "the clock has jumped ahead, as it does after a sleep; writes resume when another server has confirmed the time"
 		if w.workOffline {
 			text += ", or when this peer works offline"
@@ -112,14 +120,11 @@ func (w *clockWatch) report(answered bool) (ok bool) {
 // acceptJump makes a peer that works offline follow its clock after a jump ahead, unless another server can check it. Most
 // such jumps are sleeps, and writes that were dated before the sleep would lose against older ones of other peers.
 func (w *clockWatch) acceptJump() {
-	_, checked := w.Agreed()
-	if checked || w.Err() != nil || w.core.Ready() && !w.isolated.Load() {
+	if w.core.Ready() && !w.isolated.Load() {
 		return
 	}
 	by := w.Off().Round(time.Millisecond)
-	w.compared.Store(false) // so that the next greeting checks the time
-	w.Compare(nil)
-	if _, accepted := w.Agreed(); accepted {
+	if jumped := w.core.Internal(contract.InModule{}).AssumeSleep(); jumped {
 		w.log.Info().Stringer("by", by).Msg("the clock has jumped ahead, as it does after a sleep; no other server can confirm the time, so offline writes use this machine's")
 	}
 }
@@ -151,10 +156,15 @@ func clocksToAsk(addrs []string, connected func(addr string) bool) []string {
 // compareWith compares the clock with those of others, and reports whether any has answered. If not, the time stays
 // what it was found to be last, unless nobody else keeps any records: those that are known still have left the ring.
 func (w *clockWatch) compareWith(others []node.Greeting) bool {
+	if w.peerToPeer {
+		answered := w.core.Internal(contract.InModule{}).SettleClock(others)
+		w.compared.CompareAndSwap(false, answered)
+		return answered
+	}
 	var ahead []time.Duration
 	for _, g := range others {
 		if g.Err == nil && g.Process.Process != w.self.Process {
-			ahead = append(ahead, offset(g.Ahead, g.Took, w.most))
+			ahead = append(ahead, contract.ClockOffset(g.Ahead, g.Took, w.most))
 		}
 	}
 	if len(ahead) == 0 && len(others) > 0 && !w.core.Alone() {
@@ -163,14 +173,4 @@ func (w *clockWatch) compareWith(others []node.Greeting) bool {
 	w.Compare(ahead)
 	w.compared.Store(true)
 	return true
-}
-
-// offset returns how far a clock is ahead that was so far ahead at the end of a call, when it had been read at some
-// time of it: in the middle, most likely. Of an answer that took longer than two clocks may differ it returns what the
-// difference is at least: a clock that is off by an hour shows even on a machine that is overloaded.
-func offset(atEnd, took, most time.Duration) time.Duration {
-	if took <= most {
-		return atEnd + took/2
-	}
-	return max(atEnd, min(atEnd+took, 0))
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/testutil/memnet"
 	"github.com/chordkv/chord/internal/testutil/raced"
 	"github.com/chordkv/chord/node"
@@ -51,7 +52,7 @@ func TestOffset(t *testing.T) {
 	for _, took := range []time.Duration{0, time.Millisecond, most, 2 * time.Second} {
 		for _, share := range []time.Duration{0, 1, 2} { // of the call, in halves, that had passed when the other clock was read
 			for _, ahead := range []time.Duration{0, 200 * time.Millisecond, -200 * time.Millisecond, time.Hour, -time.Hour} {
-				got := offset(ahead-took+share*took/2, took, most)
+				got := contract.ClockOffset(ahead-took+share*took/2, took, most)
 				if agrees := got.Abs() <= most; agrees != (ahead.Abs() <= most) {
 					t.Errorf("%v ahead, read after %d halves of %v: got %v", ahead, share, took, got)
 				}

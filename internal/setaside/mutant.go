@@ -66,4 +66,8 @@ const (
 	waitingUnlisted
 	// replacedDropped: a peer gives up a chunked value before it has the whole new one.
 	replacedDropped
+	// futureKept: an offline write that lies in the future keeps its version.
+	futureKept
+	// futureShared: an offline write leaves its author before the ring's time has reached its version.
+	futureShared
 )

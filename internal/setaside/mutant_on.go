@@ -15,6 +15,7 @@ var mutantNames = []string{
 	"offline-unreplayed", "offline-unread", "offline-bypassed", "offline-dropped-early", "offline-unrelated",
 	"offline-conditional", "offline-retried", "manifest-first", "offline-loser-dropped", "upload-divided",
 	"overwritten-blocks-kept", "answer-forgotten", "waiting-unlisted", "replaced-dropped",
+	"future-kept", "future-shared",
 }
 
 var activeMutant atomic.Uint32

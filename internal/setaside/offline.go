@@ -44,6 +44,7 @@ type Offline struct {
 	replayer *Replayer
 	writes   *lazyStore
 	answers  answers
+	dates    dates
 
 	blocks atomic.Uint64          // counts the offline writes of blocks
 	last   atomic.Pointer[Report] // of the last background replay, or nil
@@ -51,7 +52,11 @@ type Offline struct {
 
 // NewOffline returns an Offline, which replays in the background once Run is called.
 func NewOffline(r *Replayer, p Peer) *Offline {
-	return &Offline{Peer: p, replayer: r, writes: &r.archive.offline}
+	o := &Offline{Peer: p, replayer: r, writes: &r.archive.offline}
+	if entries, _ := o.writes.dated(0); len(entries) > 0 { // The replay reports a store that cannot be read.
+		o.dates.written.Store(entries[len(entries)-1].Version.Time)
+	}
+	return o
 }
 
 // OfflineStatus describes the offline work of a peer.

@@ -21,8 +21,17 @@ import (
 // samples are keys at scattered positions, which show whether a part of the ring has a quorum.
 var samples = bytes.Split([]byte("0123456789abcdef"), nil)
 
-// Run replays the offline writes whenever their keys have a quorum, until ctx ends.
+// Run does the background work until ctx ends. A replay can wait minutes for an owner, so each job has a task of its own.
 func (o *Offline) Run(ctx context.Context) {
+	jobs := []func(context.Context){o.redateInTime, o.replayInTime}
+	o.replayer.server.Runtime.Gather(len(jobs), func(i int) error {
+		jobs[i](ctx)
+		return nil
+	}, nil, func(int, error) (enough bool) { return false })
+}
+
+// replayInTime replays the offline writes whenever their keys have a quorum.
+func (o *Offline) replayInTime(ctx context.Context) {
 	r := o.replayer
 	var pause, waited, withQuorum time.Duration
 	wasOffline := false

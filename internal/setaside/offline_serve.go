@@ -143,7 +143,7 @@ func (o *Offline) write(ctx context.Context, at ring.ID, op *node.Op) (node.Resu
 		if err := op.CheckCondition(&visible); err != nil && !deletesIfPresent(op) {
 			return node.Result{}, err
 		}
-		version, err := o.Copy.NextVersion(ctx, latest.Version, op.Deadline)
+		version, err := o.Copy.NextVersion(ctx, latest.Version, o.dates.written.Load(), op.Deadline)
 		if err != nil {
 			return node.Result{}, err
 		}
@@ -215,6 +215,8 @@ func (o *Offline) replace(record node.Record, expected node.Version) (stored boo
 	})
 	if keyspace.KindOf(record.Key) == keyspace.Block {
 		o.blocks.Add(1)
+	} else {
+		raise(&o.dates.written, record.Version.Time)
 	}
 	return stored, err
 }

@@ -123,6 +123,9 @@ func (p *pass) replayBatch(entries []entry) error {
 		if _, fetched := p.displaced[string(keys[i])]; !fetched && p.displacesSmall(&asked[i], &current) {
 			p.fetchDisplaced(asked[i:], currents[i:])
 		}
+		if err == nil && p.offline != nil {
+			err = p.offline.confirm(asked[i].Version)
+		}
 		if err == nil {
 			err = p.decide(&d, asked[i], &current.Record)
 		}

@@ -43,6 +43,9 @@ type Hooks struct {
 	// Replacing is called before the replica stores records. A record without a version only deletes its key. Calls may
 	// overlap, and must not keep the records.
 	Replacing func(records []kv.Record)
+	// Shared returns the newest Version.Time among the records outside the replica that other peers may have too. The
+	// arguments are the saved bound and the Version.Origin of the server's clock.
+	Shared func(bound, origin uint64) uint64
 	// Refuses reports whether the machine at addr responds to a new connection by refusing it.
 	Refuses func(ctx context.Context, addr string) bool
 }

@@ -35,8 +35,30 @@ type Copy interface {
 	// Visible returns a record as a read must see it, which is as a tombstone if it has expired.
 	Visible(r kv.Record) kv.Record
 	// NextVersion returns the version for a write that replaces the given one, unless its kv.Op.Deadline has passed.
-	NextVersion(ctx context.Context, after kv.Version, deadline int64) (kv.Version, error)
+	// The argument previous is the Version.Time of the peer's last offline write. The replica's clock does not advance.
+	NextVersion(ctx context.Context, after kv.Version, previous uint64, deadline int64) (kv.Version, error)
+	// Present returns a version with the ring's time that is newer than after, and durably advances the replica's clock to
+	// it. It fails with kv.ErrClockSkew if that time is unknown, or if after lies in the future.
+	Present(after kv.Version) (kv.Version, error)
 }
+
+// offlineMark is the end of the Version.Origin of an offline write.
+const offlineMark, offlineMarkBits = 0x0ff11e, 1<<24 - 1
+
+// OfflineOrigin returns the Version.Origin of a server's offline writes, given that of its clock. The two must differ, by
+// more than SameWrite ignores, because neither kind of version knows of the other.
+func OfflineOrigin(origin uint64) uint64 { return (origin^1<<63)&^offlineMarkBits | offlineMark }
+
+// IsOffline reports whether a version has an OfflineOrigin.
+func IsOffline(v kv.Version) bool { return v.Origin&offlineMarkBits == offlineMark }
 
 // ErrNoCopy means that a peer has no complete copy of a key range.
 var ErrNoCopy = errors.New("this peer has no copy of these keys")
+
+// Author returns the first three bytes of the ID of the server that has assigned a version, offline or not.
+func Author(v kv.Version) uint64 {
+	if IsOffline(v) {
+		v.Origin ^= 1 << 63
+	}
+	return v.Origin >> 40
+}

@@ -111,7 +111,7 @@ func New(s Setup, registry *prometheus.Registry) *Replica {
 	hooks := forced.Hooks{Electing: r.electing, Elected: r.elected, SetAside: r.setAside, Refuses: s.Peers.Internal(contract.InModule{}).Refuses}
 	if s.PeerToPeer {
 		r.replaced = make(replacedCollections, maxReplaced)
-		hooks.Abandoning, hooks.FreePages = r.abandoning, r.replaced.add
+		hooks.Abandoning, hooks.FreePages, hooks.Shared = r.abandoning, r.replaced.add, r.offline.Shared
 	}
 	if s.PeerToPeer && s.WorkOffline {
 		hooks.Replacing = r.offline.Replacing

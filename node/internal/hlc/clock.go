@@ -2,7 +2,6 @@ package hlc
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
@@ -24,6 +23,9 @@ type Clock struct {
 	Note  func(upTo time.Time) error // saves an upper bound on the versions to disk; nil if nothing is saved
 	Noted atomic.Uint64              // the bound that is on disk, up to which versions may be assigned
 	asked atomic.Uint64              // the highest bound that a background task has been started to save
+
+	Recalled     atomic.Uint64 // the bound from before the restart, if Settle may still lower it
+	firstCounter atomic.Uint64 // see lowerBound
 }
 
 // noteAhead is the greatest distance between a version and the bound that is saved for it. While the clock assigns
@@ -95,24 +97,33 @@ func (c *Clock) trusted(r reading) error {
 
 // CatchUp waits briefly in two cases in which a write would otherwise be likely to fail:
 //
-//   - The system clock has jumped, and is being compared with other servers. CatchUp waits up to a second for the
-//     result.
+//   - The clock is being compared with those of other servers, for example after a jump. CatchUp waits up to a second
+//     for the result.
 //   - The next version would be so far ahead that a peer whose clock is slightly behind might reject it. This happens
 //     after an immediate restart of this server, or of a server whose versions it has observed.
 func (c *Clock) CatchUp(ctx context.Context) error {
-	const turns = 50
-	r := c.read()
-	for i := 0; i < turns && errors.Is(r.unknown, errJumped); i++ {
-		if err := c.Runtime.Sleep(ctx, time.Second/turns); err != nil {
-			return err
-		}
-		r = c.read()
+	r, err := c.await(ctx, Unconfirmed)
+	if err != nil {
+		return err
 	}
 	limit := WallOf(r.now) + SpanOf(c.MaxAhead*9/10)
 	if r.last <= limit || c.trusted(r) != nil {
 		return nil
 	}
 	return c.Runtime.Sleep(ctx, Ahead(r.last, limit)+time.Millisecond)
+}
+
+// await reads the clock. It waits up to a second while pending accepts the reason why the time is unknown.
+func (c *Clock) await(ctx context.Context, pending func(unknown error) bool) (reading, error) {
+	const turns = 50
+	r := c.read()
+	for i := 0; i < turns && r.unknown != nil && pending(r.unknown); i++ {
+		if err := c.Runtime.Sleep(ctx, time.Second/turns); err != nil {
+			return r, err
+		}
+		r = c.read()
+	}
+	return r, nil
 }
 
 // Next returns a version that is newer than after, and newer than every version that the clock has assigned or
@@ -129,7 +140,7 @@ func (c *Clock) Next(after kv.Version) (kv.Version, error) {
 			return kv.Version{}, err
 		}
 		wall := WallOf(r.now)
-		t := max(wall, after.Time+1, r.last+1)
+		t := max(wall+c.firstCounter.Load(), after.Time+1, r.last+1)
 		if t > wall+SpanOf(c.MaxAhead) {
 			return kv.Version{}, fmt.Errorf("%w: the timestamp of an earlier write is %v ahead of this server's clock", kv.ErrClockSkew, Ahead(t, wall))
 		}

@@ -35,6 +35,8 @@ type timeEstimate struct {
 	err   error         // why the correct time is unknown, or nil
 
 	shifted time.Time // the monotonic time of the last large correction; zero if there was none
+	settled time.Time // the monotonic time of the last call of Clock.Settle; zero if there was none
+	doubted bool      // see Clock.Doubt
 }
 
 // NewTimekeeper returns a Timekeeper that follows the system clock until that clock jumps. The argument maxSkew is the
@@ -62,6 +64,9 @@ func (k *Timekeeper) read() (time.Time, error) {
 	}
 	if estimate.err == nil && jump > k.maxSkew/2 {
 		return now, errJumped
+	}
+	if estimate.err == nil && estimate.doubted {
+		return now, errUnconfirmed
 	}
 	return now, estimate.err
 }
@@ -123,38 +128,47 @@ func (k *Timekeeper) Compare(others []time.Duration) {
 	last := k.found.Load()
 	estimate := *last
 	now, wall, ahead := k.clocks(&estimate)
-	right := wall.Round(0).Add(-ahead)
-	told := now
+	counted := wall.Round(0).Add(-ahead).Sub(now)
 	// All clocks are offsets from now. This machine's system clock comes first, so it is preferred if a majority agrees
 	// with it.
 	clocks := append([]time.Duration{wall.Round(0).Sub(now)}, others...)
-	majority := slices.IndexFunc(clocks, func(c time.Duration) bool { return 2*len(k.agreeing(clocks, c)) > len(clocks) })
+	target, agreed := k.majority(clocks)
 	switch {
-	case majority == 0: // A majority agrees with the system clock.
-		now = wall
-	case majority > 0: // A majority agrees with another machine. Adopt the median of that majority.
-		agreeing := k.agreeing(clocks, clocks[majority])
-		now = now.Add(agreeing[len(agreeing)/2])
-	case !estimate.known: // There is no majority, and no earlier result to rely on.
+	case agreed:
+		estimate.known, estimate.err = len(others) > 0, nil
+	case !estimate.known || estimate.doubted: // There is no majority, and no earlier result to rely on.
 		off := slices.DeleteFunc(slices.Clone(others), func(c time.Duration) bool {
 			return (c - clocks[0]).Abs() <= k.maxSkew
 		})
 		estimate.err = fmt.Errorf("this server's clock disagrees with %d of the %d other servers: the allowed difference is %v, but one clock is off by %v", len(off), len(others), k.maxSkew, (off[0] - clocks[0]).Round(time.Millisecond))
 	}
-	shift := now.Sub(told)
-	steady := k.Steady()
-	if shift.Abs() > k.maxSkew {
+	k.shift(last, estimate, target, target-counted, ahead)
+}
+
+// majority returns the time on which most clocks agree. That is the first clock if possible, and otherwise the median of
+// the majority. Without a majority, it returns 0 and false.
+func (k *Timekeeper) majority(clocks []time.Duration) (time.Duration, bool) {
+	i := slices.IndexFunc(clocks, func(c time.Duration) bool { return 2*len(k.agreeing(clocks, c)) > len(clocks) })
+	switch {
+	case i < 0:
+		return 0, false
+	case i == 0:
+		return clocks[0], true
+	}
+	agreeing := k.agreeing(clocks, clocks[i])
+	return agreeing[len(agreeing)/2], true
+}
+
+// shift replaces last by an estimate that is later by correction, which changes Now by visible. The system clock was
+// ahead of last by ahead.
+func (k *Timekeeper) shift(last *timeEstimate, estimate timeEstimate, visible, correction, ahead time.Duration) {
+	if steady := k.Steady(); visible.Abs() > k.maxSkew {
 		if !estimate.shifted.IsZero() && steady.Sub(estimate.shifted) < shiftCooldown {
 			return
 		}
 		estimate.shifted = steady
 	}
-	if majority >= 0 {
-		estimate.known = len(others) > 0
-		estimate.err = nil
-	}
-	estimate.began = estimate.began.Add(now.Sub(right))
-	estimate.off = wall.Round(0).Sub(now)
+	estimate.began, estimate.off = estimate.began.Add(correction), ahead-correction
 	// If another comparison has finished first, discard this one, because its offsets are relative to the old estimate.
 	k.found.CompareAndSwap(last, &estimate)
 }

@@ -331,6 +331,16 @@ const (
 	OfflineEarly
 	// OfflineUnfilled: a peer that works offline reports a key outside its copy as missing.
 	OfflineUnfilled
+	// TimeSetBack: peers follow their system clocks back behind their versions.
+	TimeSetBack
+	// TieFastest: peers whose clocks disagree follow the fastest one.
+	TieFastest
+	// TimeUndoubted: a restarted peer acts on its system clock before another peer has confirmed it.
+	TimeUndoubted
+	// BoundKept: the ring follows a bound that an earlier release has raised for an offline write.
+	BoundKept
+	// OfflineAdvances: an offline write advances the replica's clock.
+	OfflineAdvances
 	// RefillBlocksPurge: an owner purges no new tombstones in a key range while it fills the next owner.
 	RefillBlocksPurge
 	// LearnerUnpurged: a server that is being filled keeps the tombstones that the replicas purge.

@@ -53,6 +53,9 @@ func (r *Replica) checkIncoming(to kv.Member, records []kv.Record) error {
 	}
 	newest := newestOf(records)
 	err := r.Clock.Observe(newest)
+	if err != nil && r.Config.PeerToPeer { // The sender may have a later time, which this peer must adopt.
+		r.RecheckClock()
+	}
 	if err != nil && r.Events.ClockAhead != nil {
 		r.Events.ClockAhead(hlc.Ahead(newest.Time, r.Clock.Wall()))
 	}

@@ -95,9 +95,16 @@ func (c localCopy) Full() bool { return c.replica.Store.Writable() != nil }
 
 func (c localCopy) Visible(r kv.Record) kv.Record { return c.replica.Lapsed(r) }
 
-func (c localCopy) NextVersion(ctx context.Context, after kv.Version, deadline int64) (kv.Version, error) {
-	if err := c.replica.Clock.CatchUp(ctx); err != nil {
-		return kv.Version{}, err
+func (c localCopy) NextVersion(ctx context.Context, after kv.Version, previous uint64, deadline int64) (kv.Version, error) {
+	clock := &c.replica.Clock
+	t, err := clock.Provisional(ctx, after.Time, previous)
+	if err == nil && c.overdue(deadline) {
+		err = kv.ErrOverdue
 	}
-	return c.nextVersion(after, deadline)
+	return kv.Version{Time: t, Origin: forced.OfflineOrigin(clock.Origin)}, err
+}
+
+func (c localCopy) Present(after kv.Version) (kv.Version, error) {
+	v, err := c.replica.Clock.Next(after)
+	return kv.Version{Time: v.Time, Origin: forced.OfflineOrigin(v.Origin)}, err
 }

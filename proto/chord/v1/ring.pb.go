@@ -269,6 +269,7 @@ type HelloResponse struct {
 	CallBack       *CallBack     `protobuf:"bytes,56,opt,name=call_back,json=callBack,proto3" json:"call_back,omitempty"`             // only if the request has asked for it; unset from older versions
 	Deltas         bool          `protobuf:"varint,57,opt,name=deltas,proto3" json:"deltas,omitempty"`                                // the server knows Record.delta_version
 	PeerSettings   *PeerSettings `protobuf:"bytes,58,opt,name=peer_settings,json=peerSettings,proto3" json:"peer_settings,omitempty"` // only with peer_to_peer; unset from older versions
+	SettlesTime    bool          `protobuf:"varint,59,opt,name=settles_time,json=settlesTime,proto3" json:"settles_time,omitempty"`   // a peer that sets ring_time_ms only after a comparison with the other peers; false from older versions
 	KnowsGuests    bool          `protobuf:"varint,70,opt,name=knows_guests,json=knowsGuests,proto3" json:"knows_guests,omitempty"`   // the server can call guests; see RelayService
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -568,6 +569,13 @@ func (x *HelloResponse) GetPeerSettings() *PeerSettings {
 		return x.PeerSettings
 	}
 	return nil
+}
+
+func (x *HelloResponse) GetSettlesTime() bool {
+	if x != nil {
+		return x.SettlesTime
+	}
+	return false
 }
 
 func (x *HelloResponse) GetKnowsGuests() bool {
@@ -1402,7 +1410,7 @@ const file_chord_v1_ring_proto_rawDesc = "" +
 	"\x06newest\x18\x06 \x01(\rR\x06newest\x12\x10\n" +
 	"\x03was\x18\a \x01(\fR\x03was\x12\x16\n" +
 	"\x06wanted\x18\b \x03(\tR\x06wanted\x12\x1b\n" +
-	"\tcall_back\x18\t \x01(\bR\bcallBack\"\x8c\n" +
+	"\tcall_back\x18\t \x01(\bR\bcallBack\"\xaf\n" +
 	"\n" +
 	"\rHelloResponse\x12\x1a\n" +
 	"\bprotocol\x18\x01 \x01(\rR\bprotocol\x12\x18\n" +
@@ -1451,6 +1459,7 @@ const file_chord_v1_ring_proto_rawDesc = "" +
 	"\tcall_back\x188 \x01(\v2\x12.chord.v1.CallBackR\bcallBack\x12\x16\n" +
 	"\x06deltas\x189 \x01(\bR\x06deltas\x12;\n" +
 	"\rpeer_settings\x18: \x01(\v2\x16.chord.v1.PeerSettingsR\fpeerSettings\x12!\n" +
+	"\fsettles_time\x18; \x01(\bR\vsettlesTime\x12!\n" +
 	"\fknows_guests\x18F \x01(\bR\vknowsGuestsJ\x04\b\x10\x10\x11J\x04\b\x12\x10\x13\"s\n" +
 	"\fPeerSettings\x12\x1a\n" +
 	"\breplicas\x18\x01 \x01(\rR\breplicas\x12$\n" +

@@ -240,6 +240,18 @@ func (m *HelloResponse) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0xb0
 	}
+	if m.SettlesTime {
+		i--
+		if m.SettlesTime {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x3
+		i--
+		dAtA[i] = 0xd8
+	}
 	if m.PeerSettings != nil {
 		size, err := m.PeerSettings.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
@@ -1568,6 +1580,9 @@ func (m *HelloResponse) SizeVT() (n int) {
 	if m.PeerSettings != nil {
 		l = m.PeerSettings.SizeVT()
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.SettlesTime {
+		n += 3
 	}
 	if m.KnowsGuests {
 		n += 3
@@ -3344,6 +3359,26 @@ func (m *HelloResponse) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 59:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field SettlesTime", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.SettlesTime = bool(v != 0)
 		case 70:
 			if wireType != 0 {
 				return fmt.Errorf("proto: wrong wireType = %d for field KnowsGuests", wireType)

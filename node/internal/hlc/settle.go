@@ -1,0 +1,161 @@
+package hlc
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/chordkv/chord/node/internal/mutant"
+	"github.com/chordkv/chord/node/kv"
+)
+
+// Nobody looks after the clocks of a peer-to-peer ring, and two peers have no majority. Peers therefore keep a time of
+// their own, which need not be that of any machine:
+//
+//   - It does not go back behind a version, or behind another member's time (mutant TimeSetBack). Writes would otherwise
+//     have to wait until it had caught up.
+//   - It jumps forward only to a time that most clocks show. In a tie, it keeps running, or starts from the slowest clock,
+//     so that no key expires early (mutant TieFastest).
+//   - If it is ahead of most clocks, it runs slightly slower until it has met them.
+//
+// A peer that may have missed a change of that time does not act on its own until it has asked another peer.
+
+// MaxWrong is the difference from which a peer refuses to follow another clock.
+const MaxWrong = 24 * time.Hour
+
+// slewShare is the reciprocal of the rate at which a time that is ahead of most clocks falls back.
+const slewShare = 100
+
+// boundLag is how far Settle lets the saved bound fall behind. The time may restart from that bound after a crash, and
+// must soon pass the versions that other peers have assigned.
+const boundLag = 30 * time.Second
+
+var errUnconfirmed = errors.New("no other peer has confirmed the time yet")
+
+// Unconfirmed reports whether an error only means that the clock has yet to be compared with another one.
+func Unconfirmed(err error) bool { return errors.Is(err, errUnconfirmed) || errors.Is(err, errJumped) }
+
+// Jumped reports whether the system clock has jumped ahead since the last comparison.
+func (c *Clock) Jumped() bool { return errors.Is(c.read().unknown, errJumped) }
+
+// Doubt makes the time unknown until the next call of Settle, so that nothing advances the clock or removes expired values
+// (mutant TimeUndoubted). After a jump ahead, the time first follows the system clock, because most jumps are sleeps.
+func (c *Clock) Doubt() {
+	k, ok := c.Runtime.(*Timekeeper)
+	if !ok {
+		return
+	}
+	last := k.found.Load()
+	estimate := *last
+	_, _, ahead := k.clocks(last)
+	if sure := max(last.off, 0); ahead > sure { // A clock that was slow may have been corrected.
+		estimate.began, estimate.off = last.began.Add(ahead-sure), sure
+	} else {
+		estimate.off = ahead
+	}
+	estimate.doubted = !mutant.TimeUndoubted.On()
+	k.found.CompareAndSwap(last, &estimate) // A concurrent comparison knows better.
+}
+
+// Settle is Timekeeper.Compare for a peer. The arguments say how far the system clocks of other peers, and the times of
+// the members among them, are ahead of this peer's time. Both are empty if no other peer stores any key.
+//
+// The function used returns the newest time that the peer's records show to have been reached, given the clock's bound.
+func (c *Clock) Settle(machines, members []time.Duration, used func(bound uint64) uint64) {
+	k, ok := c.Runtime.(*Timekeeper)
+	if !ok {
+		return
+	}
+	last := k.found.Load()
+	estimate := *last
+	now, wall, ahead := k.clocks(last)
+	own, counted := wall.Round(0).Sub(now), wall.Round(0).Add(-ahead).Sub(now) // All times are offsets from now.
+	if len(machines) == 0 {
+		own -= max(last.off, 0)
+	}
+	clocks := append([]time.Duration{own}, machines...)
+	target, agreed := k.majority(clocks)
+	if !agreed {
+		if target, ok = slowest(clocks); !ok {
+			k.Compare(machines)
+			return
+		}
+	}
+	c.lowerBound(WallOf(now.Add(target+k.maxSkew+noteAhead)), used)
+
+	limits := slices.Clone(members)
+	if !last.settled.IsZero() && !last.doubted && ahead-last.off <= k.maxSkew/2 {
+		limits = append(limits, counted)
+	}
+	tooFar := func(t time.Duration) bool { return t-target >= MaxWrong }
+	running := slices.ContainsFunc(limits, func(t time.Duration) bool { return !tooFar(t) })
+	newest, steady := time.UnixMilli(int64(c.Last.Load()>>16)), k.Steady()
+	limits = slices.DeleteFunc(append(limits, newest.Sub(k.Now())-noteAhead), tooFar)
+	switch {
+	case len(limits) == 0, mutant.TimeSetBack.On():
+	case !agreed && running:
+		target = slices.Max(limits)
+	case !agreed:
+		target = max(target, slices.Max(limits))
+	case slices.Max(limits) > target+k.maxSkew:
+		target = slices.Max(limits) - min(steady.Sub(last.settled)/slewShare, k.maxSkew/5)
+	}
+	estimate.settled, estimate.doubted, estimate.err = steady, false, nil
+	estimate.known = len(machines) > 0
+	k.shift(last, estimate, target, target-counted, ahead)
+	if c.Note != nil && c.Wall() > c.Noted.Load()+SpanOf(boundLag) {
+		_, _ = c.Next(kv.Version{}) // The next comparison tries again.
+	}
+}
+
+// slowest returns the slowest clock that is not absurdly wrong. It reports false if half of the clocks or more are.
+func slowest(clocks []time.Duration) (time.Duration, bool) {
+	sorted := slices.Sorted(slices.Values(clocks))
+	median := sorted[len(sorted)/2]
+	near := slices.DeleteFunc(sorted, func(c time.Duration) bool { return (c - median).Abs() >= MaxWrong })
+	if mutant.TieFastest.On() {
+		slices.Reverse(near)
+	}
+	return near[0], 2*len(near) > len(clocks)
+}
+
+// lowerBound replaces a recalled bound that lies beyond plausible by the time that the records show. Earlier releases
+// raised the bound for offline writes, whatever the system clock said, and the whole ring would follow it (mutant
+// BoundKept).
+//
+// No stored record has a version beyond the result. A write that a crash has kept from the store may have one, so new
+// versions also start each millisecond with a counter that the clock does not otherwise start with.
+func (c *Clock) lowerBound(plausible uint64, used func(bound uint64) uint64) {
+	bound := c.Recalled.Swap(0)
+	if bound <= plausible || c.Last.Load() != bound || mutant.BoundKept.On() {
+		return
+	}
+	c.firstCounter.Store(1<<14 + c.Runtime.Uint64()%(1<<14))
+	c.Last.CompareAndSwap(bound, min(bound, used(bound)))
+}
+
+// Provisional returns a time for a write that only this peer has, and leaves the clock unchanged (mutant
+// OfflineAdvances). The result is later than after. It is also later than previous, unless that is known to be wrong.
+func (c *Clock) Provisional(ctx context.Context, after, previous uint64) (uint64, error) {
+	r, err := c.await(ctx, func(unknown error) bool { return errors.Is(unknown, errJumped) })
+	if err != nil {
+		return 0, err
+	}
+	if errors.Is(r.unknown, errJumped) { // The time may be that from before a sleep.
+		return 0, c.trusted(r)
+	}
+	wall := WallOf(r.now)
+	if r.unknown == nil && previous > wall+SpanOf(c.MaxAhead) {
+		previous = 0
+	}
+	t := max(wall, after+1, previous+1, r.last+1)
+	if t >= wall+SpanOf(MaxWrong) {
+		return 0, fmt.Errorf("%w: the timestamp of an earlier write is %v ahead of this machine's clock", kv.ErrClockSkew, Ahead(t, wall))
+	}
+	if mutant.OfflineAdvances.On() {
+		Raise(&c.Last, t)
+	}
+	return t, nil
+}

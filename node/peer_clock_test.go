@@ -1,0 +1,226 @@
+package node_test
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chordkv/chord/internal/contract"
+	"github.com/chordkv/chord/node"
+)
+
+// reaches reports whether a server can call another.
+func (c *cluster) reaches(from, to string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.procs[to] != nil && c.fault[to] == nil && c.fault[from+">"+to] == nil
+}
+
+// settleClock compares a peer's clock with those of the peers that it reaches, as chordd does.
+func (c *cluster) settleClock(p *process) {
+	all := c.all()
+	if !slices.Contains(all, p) {
+		return
+	}
+	var greetings []node.Greeting
+	for _, o := range all {
+		if o != p && c.reaches(p.addr, o.addr) {
+			h := node.Hello{Process: o.id, Member: o.Ready(), Clock: o.clock.Now().Round(0), RingTime: o.RingTime().Agreed.Round(0), SettlesTime: true}
+			greetings = append(greetings, node.Greeting{Hello: h, Ahead: h.Clock.Sub(p.time.Now().Round(0))})
+		}
+	}
+	if answered := p.Internal(contract.InModule{}).SettleClock(greetings); !answered {
+		p.Internal(contract.InModule{}).AssumeSleep()
+	}
+}
+
+// inTimedSplit is inSplit for peers that compare their clocks.
+func inTimedSplit(t *testing.T, peers int, test func(s *split)) {
+	inCluster(t, 7, workingOffline(5), func(c *cluster) {
+		c.timed, c.skew = true, make(map[string]time.Duration)
+		procs := c.bootstrap(peers, 2)
+		c.converge(time.Minute)
+		test(&split{c, c.laptopOn(procs[0], nil), procs})
+	})
+}
+
+// boot starts a stopped peer with a clock that is ahead, and with the bound that it has saved. It does not join.
+func (s *split) boot(i int, ahead, bound time.Duration) *process {
+	old := s.procs[i]
+	s.skew[old.addr] = ahead
+	p := s.restart(old.id, old.addr, old.store)
+	p.RecallClock(old.GaveUpTo().Add(bound), func(time.Time) error { return nil })
+	p.Internal(contract.InModule{}).DoubtClock()
+	if s.procs[i] = p; i == 0 {
+		s.laptop = s.laptopOn(p, s.archive)
+	}
+	return p
+}
+
+// restartAll restarts the whole ring after a pause, with clocks that are ahead by the given times.
+func (s *split) restartAll(pause time.Duration, ahead ...time.Duration) {
+	for _, p := range s.procs {
+		s.kill(p)
+	}
+	time.Sleep(pause)
+	s.setLinks(s.procs, s.procs, errLinkDown)
+	for i := range s.procs {
+		s.boot(i, ahead[i], 0)
+	}
+	s.setLinks(s.procs, s.procs, nil)
+	time.Sleep(2 * time.Second)
+	s.noError(s.procs[0].Create())
+	for _, p := range s.procs[1:] {
+		s.noError(p.Join(s.t.Context(), []string{s.procs[0].addr}))
+	}
+	time.Sleep(giveUpTime)
+}
+
+func (s *split) noError(err error) {
+	if s.t.Helper(); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// wantWrites checks that the keys of every owner accept writes, and returns how far their versions are ahead.
+func (s *split) wantWrites() (ahead time.Duration) {
+	s.t.Helper()
+	for i := range 20 {
+		r := s.do(s.procs[i%len(s.procs)], plainPut(fmt.Sprint("key", i), "x"))
+		ahead = time.Until(time.UnixMilli(r.Version.Millis()))
+	}
+	return ahead
+}
+
+func withTTL(op node.Op, ttl time.Duration) node.Op {
+	op.TTL = ttl
+	return op
+}
+
+func TestTwoPeersSettleATie(t *testing.T) {
+	const day = 24 * time.Hour
+	for _, ahead := range []time.Duration{time.Second, -time.Second, 2 * time.Hour, -2 * time.Hour, day - time.Minute, time.Minute - day} {
+		inTimedSplit(t, 2, func(s *split) {
+			s.wantWrites()
+			before := s.must(withTTL(plainPut("brief", "x"), time.Hour)).Version
+			s.restartAll(time.Second, 0, ahead)
+			if off := s.wantWrites(); off > time.Second || off < -5*time.Second {
+				t.Errorf("with a clock that is %v ahead, the versions are %v ahead", ahead, off)
+			}
+			s.want("brief", "x", false)
+			if after := s.must(plainPut("new", "x")).Version; !after.Newer(before) {
+				t.Errorf("with a clock that is %v ahead, version %v follows %v", ahead, after, before)
+			}
+		})
+	}
+	inTimedSplit(t, 2, func(s *split) {
+		s.restartAll(time.Second, 0, day+time.Minute)
+		if _, err := s.procs[0].Do(s.t.Context(), plainPut("key", "x")); !errors.Is(err, node.ErrClockSkew) || !strings.Contains(err.Error(), "off by 24h") {
+			t.Errorf("with a clock that is more than a day ahead, a put returns %v", err)
+		}
+	})
+}
+
+// Most clocks were fast, and are corrected. The ring keeps its time, and lets the clocks catch up.
+func TestRingTimeNeverGoesBack(t *testing.T) {
+	inTimedSplit(t, 3, func(s *split) {
+		const ahead = 4 * time.Second
+		s.restartAll(0, ahead, ahead, 0)
+		s.wantWrites()
+		for _, p := range s.procs {
+			p.ahead.Store(0)
+		}
+		time.Sleep(2 * time.Second)
+		if off := s.wantWrites(); off < ahead-time.Second {
+			t.Errorf("the versions are only %v ahead", off)
+		}
+		time.Sleep(100 * ahead)
+		if off := s.wantWrites(); off.Abs() > 10*time.Millisecond {
+			t.Errorf("the versions are still %v ahead", off)
+		}
+	})
+}
+
+// bootAlone restarts the first peer with nobody in reach, and waits until it works offline.
+func (s *split) bootAlone(ahead, bound time.Duration) {
+	s.kill(s.procs[0])
+	s.setLinks(s.procs[:1], s.procs[1:], errLinkDown)
+	s.noError(s.boot(0, ahead, bound).Create())
+	time.Sleep(2 * giveUpTime)
+}
+
+func TestFastClockStaysOffline(t *testing.T) {
+	inTimedSplit(t, 3, func(s *split) {
+		s.must(withTTL(plainPut("brief", "x"), time.Hour))
+		s.bootAlone(2*time.Hour, 0)
+		s.want("brief", "", true)
+		keys := []string{"c", "a", "d", "b"}
+		for _, key := range slices.Concat(keys, keys) {
+			s.must(withTTL(plainPut(key, "offline"), time.Minute*10))
+		}
+		if ahead := time.Until(s.procs[0].GaveUpTo()); ahead > 0 {
+			t.Fatalf("the replica's clock is %v ahead", ahead)
+		}
+		s.reconnect()
+		s.wantReplayed()
+		var last node.Version
+		for _, key := range keys {
+			r := s.do(s.procs[1], plainGet(key))
+			if left := time.Until(time.UnixMilli(r.Expires)); !r.Version.Newer(last) || left > 10*time.Minute || left < 9*time.Minute {
+				t.Errorf("%s has version %v after %v, and expires in %v", key, r.Version, last, left)
+			}
+			last = r.Version
+		}
+		s.wantWrites()
+		s.want("brief", "x", false)
+	})
+}
+
+// An operation arrives before the background replay has run.
+func TestFutureWriteWaitsForItsDate(t *testing.T) {
+	inTimedSplit(t, 3, func(s *split) {
+		s.bootAlone(time.Minute, 0)
+		s.must(plainPut("key", "offline"))
+		s.reconnect()
+		s.want("key", "offline", true)
+		if s.offers > 0 {
+			t.Error("a write from the future has been offered to the ring")
+		}
+		s.wantReplayed()
+		s.put(s.procs[1], "key", "later")
+		time.Sleep(2 * time.Minute)
+		s.wantReplayed()
+		s.want("key", "later", false)
+	})
+}
+
+func TestSlowClockWorksOffline(t *testing.T) {
+	inTimedSplit(t, 3, func(s *split) {
+		s.must(plainPut("key", "old"))
+		s.bootAlone(-2*time.Hour, 0)
+		s.must(plainPut("key", "offline"))
+		s.reconnect()
+		s.wantReplayed()
+		s.want("key", "offline", false)
+		s.wantWrites()
+	})
+}
+
+// An earlier release has saved a bound two hours ahead, for an offline write.
+func TestBoundOfEarlierReleaseIsLowered(t *testing.T) {
+	inTimedSplit(t, 3, func(s *split) {
+		s.must(withTTL(plainPut("brief", "x"), time.Hour))
+		s.bootAlone(0, 2*time.Hour)
+		s.must(plainPut("key", "offline"))
+		s.reconnect()
+		s.wantReplayed()
+		if ahead := s.wantWrites(); ahead > time.Second {
+			t.Errorf("the ring's time is %v ahead", ahead)
+		}
+		s.want("brief", "x", false)
+		s.want("key", "offline", false)
+	})
+}
