@@ -68,7 +68,7 @@ func IfVersion(v Version) Option {
 func ReadVersion(v *Version) Option { return func(o *Op) { o.version = v } }
 
 // ReadOffline makes an operation report whether a peer has served it without a quorum; see Config.WorkOffline. A read
-// may then be stale, and a write is only on that peer until the peer has a quorum again. Transactions are never served
+// may then be stale, and a write may be only on that peer until the peer has a quorum again. Transactions are never served
 // offline.
 func ReadOffline(offline *bool) Option { return func(o *Op) { o.offline = offline } }
 

@@ -36,6 +36,9 @@ type peerWatcher struct {
 func (j *Joiner) Remember() {
 	r := &peerWatcher{Joiner: *j}
 	j.Process.peerWatcher.Store(r)
+	if cluster, known := j.Around.Cluster(); known {
+		j.Process.enroll(cluster)
+	}
 	j.Process.env.Every(0, func(ctx context.Context) time.Duration {
 		r.Note()
 		r.meet(ctx)

@@ -40,6 +40,8 @@ type laptop struct {
 	fetches     int    // those of them that ask for values
 	offers      int    // records that it has offered to the ring
 	beforeRing  func() // if set, it runs before the ring executes a client's operation
+
+	beforeBorrow func(*forced.BorrowRequest) (passes bool) // may be nil
 }
 
 // blockRefuser is a ring that may have no quorum for blocks.
@@ -90,7 +92,15 @@ func (c *cluster) laptopOn(p *process, archive *setaside.Archive) *laptop {
 			return p.Do(ctx, op)
 		},
 		Overwritten: func(_, manifest []byte) { l.freed = append(l.freed, string(manifest)) },
+		Borrow: func(_ context.Context, addr string, q *forced.BorrowRequest) (forced.BorrowResponse, error) {
+			lender, found := c.laptops.Load(addr)
+			if !found || !c.reaches(p.addr, addr) || l.beforeBorrow != nil && !l.beforeBorrow(q) {
+				return forced.BorrowResponse{}, errLinkDown
+			}
+			return lender.(*laptop).Lend(q)
+		},
 	})
+	c.laptops.Store(p.addr, l)
 	return l
 }
 
@@ -120,10 +130,14 @@ func (l *laptop) want(key, value string, offline bool) {
 
 // replay runs the background replay for a while, and returns the number of writes that still wait.
 func (l *laptop) replay() int64 {
-	ctx, cancel := context.WithTimeout(l.c.t.Context(), 5*time.Second)
+	l.runFor(5 * time.Second)
+	return l.Status().Waiting
+}
+
+func (l *laptop) runFor(d time.Duration) {
+	ctx, cancel := context.WithTimeout(l.c.t.Context(), d)
 	defer cancel()
 	l.Run(ctx)
-	return l.Status().Waiting
 }
 
 func (l *laptop) wantReplayed(conflicts ...string) {

@@ -333,7 +333,8 @@ func (x *exporter) run(ctx context.Context, c client) error {
 		Only: func(key []byte) bool {
 			// A collection's line includes its pages, and an import must not overwrite the time of a ring's last snapshot.
 			kind := keyspace.KindOf(key)
-			return kind != keyspace.Page && kind != keyspace.Conflict && string(key) != lastsave.Key && x.selects(key)
+			ofRing := string(key) == lastsave.Key || strings.HasPrefix(string(key), keyspace.RosterPrefix)
+			return kind != keyspace.Page && kind != keyspace.Conflict && !ofRing && x.selects(key)
 		},
 	}
 	return c.Scan(ctx, ring.FullArc(), node.Cursor{Key: x.state.LastKey}, opts, func(r node.Record) error {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/contract/forced"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
@@ -36,6 +37,8 @@ type RPCPeers interface {
 	AskCallBack(ctx context.Context, addr string) (CallBack, error)
 	// Refuses reports whether the machine of the server at addr refuses a direct connection.
 	Refuses(ctx context.Context, addr string) bool
+	// Borrow calls forced.Offline.Lend on the peer at addr.
+	Borrow(ctx context.Context, addr string, q *forced.BorrowRequest) (forced.BorrowResponse, error)
 }
 
 // CallBack is the outcome of another server's attempt to connect to this server.

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/dataformat/keyspace"
 	"github.com/chordkv/chord/internal/testutil/memnet"
 	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/node"
@@ -59,8 +60,10 @@ func TestOnlyUsersWorkOffline(t *testing.T) {
 			t.Errorf("a unary get: got %v, %v, want an offline value", m, err)
 		}
 		listed := 0
-		count := func(node.Record) error {
-			listed++
+		count := func(r node.Record) error {
+			if !strings.HasPrefix(string(r.Key), keyspace.RosterPrefix) {
+				listed++
+			}
 			return nil
 		}
 		if err := user.Scan(ctx, ring.FullArc(), node.Cursor{}, rpc.ScanOptions{Page: 3}, count); err != nil || listed != 10 {

@@ -70,4 +70,18 @@ const (
 	futureKept
 	// futureShared: an offline write leaves its author before the ring's time has reached its version.
 	futureShared
+	// exchangeNever: peers without a quorum do not copy each other's records.
+	exchangeNever
+	// exchangeLoserDropped: another peer's record replaces a waiting write that it has not seen.
+	exchangeLoserDropped
+	// borrowedKept: the outdated copy of another replica's record becomes a conflict.
+	borrowedKept
+	// staleCopyKept: so does the copy of an offline write that the ring has overwritten many times.
+	staleCopyKept
+	// borrowedReplayed: the copy of a failed write is replayed into a ring that has kept its quorum.
+	borrowedReplayed
+	// owedDropped: such a copy is not replayed although it has replaced a waiting write.
+	owedDropped
+	// manifestUnbacked: a peer adopts a manifest without its blocks.
+	manifestUnbacked
 )

@@ -16,6 +16,8 @@ var mutantNames = []string{
 	"offline-conditional", "offline-retried", "manifest-first", "offline-loser-dropped", "upload-divided",
 	"overwritten-blocks-kept", "answer-forgotten", "waiting-unlisted", "replaced-dropped",
 	"future-kept", "future-shared",
+	"exchange-never", "exchange-loser-dropped", "borrowed-kept", "stale-copy-kept", "borrowed-replayed",
+	"owed-dropped", "manifest-unbacked",
 }
 
 var activeMutant atomic.Uint32

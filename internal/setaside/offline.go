@@ -16,7 +16,8 @@ import (
 )
 
 // This file decides whether the ring or the peer itself serves an operation. offline_serve.go serves it on the peer, and
-// offline_replay.go gives the writes to the ring. docs/decisions/0068-working-offline.md has the rules and their reasons.
+// offline_replay.go gives the writes to the ring. exchange.go copies them between peers. docs/decisions/0068-working-offline.md
+// has the rules and their reasons.
 
 // probeTimeout is how long a peer that lacks a quorum for some keys waits for the owner of another key. It must leave
 // most of a client's attempt for the operation itself.
@@ -27,6 +28,8 @@ type Peer struct {
 	Copy forced.Copy
 	// Do is node.Process.Do.
 	Do func(ctx context.Context, op node.Op) (node.Result, error)
+	// Borrow calls Offline.Lend on the peer at addr.
+	Borrow func(ctx context.Context, addr string, q *forced.BorrowRequest) (forced.BorrowResponse, error)
 	// Overwritten receives the manifest of a chunked value that a replayed write has replaced, and that is no conflict.
 	// Its blocks are garbage. Overwritten must not block.
 	Overwritten func(key, manifest []byte)
@@ -48,6 +51,8 @@ type Offline struct {
 
 	blocks atomic.Uint64          // counts the offline writes of blocks
 	last   atomic.Pointer[Report] // of the last background replay, or nil
+
+	blocksBusy atomic.Bool // an exchange is adding borrowed blocks, or a replay is dropping them
 }
 
 // NewOffline returns an Offline, which replays in the background once Run is called.
@@ -62,7 +67,7 @@ func NewOffline(r *Replayer, p Peer) *Offline {
 // OfflineStatus describes the offline work of a peer.
 type OfflineStatus struct {
 	Active  bool     // the peer works offline
-	Waiting int64    // records that it has yet to replay, including the blocks of chunked values
+	Waiting int64    // records that it has yet to replay, including blocks, and copies from other peers
 	Missing []string // the replicas that it waits for, if Active
 	Err     error    // why records are left although the peer has a quorum
 }

@@ -23,7 +23,7 @@ var samples = bytes.Split([]byte("0123456789abcdef"), nil)
 
 // Run does the background work until ctx ends. A replay can wait minutes for an owner, so each job has a task of its own.
 func (o *Offline) Run(ctx context.Context) {
-	jobs := []func(context.Context){o.redateInTime, o.replayInTime}
+	jobs := []func(context.Context){o.redateInTime, o.exchangeInTime, o.replayInTime}
 	o.replayer.server.Runtime.Gather(len(jobs), func(i int) error {
 		jobs[i](ctx)
 		return nil
@@ -109,6 +109,7 @@ func (o *Offline) replayAll(p *pass) error {
 	incomplete := make(map[ring.ID]bool) // by the hash of the user's key
 	mayProceed := func(e *entry) bool { return o.blocks.Load() == written && !incomplete[ownerOf(e.Key)] }
 	isBlock := func(e *entry) bool { return keyspace.KindOf(e.Key) == keyspace.Block }
+	isOwnBlock := func(e *entry) bool { return isBlock(e) && !isBorrowed(&e.Record) }
 	hasBlocks := false
 
 	// Plain writes go first, so that they do not wait for a large upload. A corrupt block of the store ends no step.
@@ -120,7 +121,7 @@ func (o *Offline) replayAll(p *pass) error {
 		return plain
 	}
 	if hasBlocks {
-		err := o.visit(p, all, isBlock, func(blocks []entry) error {
+		err := o.visit(p, all, isOwnBlock, func(blocks []entry) error {
 			for i, err := range p.storeBlocks(blocks) {
 				if err != nil {
 					p.postpone(&blocks[i], err)
@@ -147,7 +148,10 @@ func (o *Offline) replayAll(p *pass) error {
 			return nil
 		})
 		if err == nil {
-			err = o.visit(p, all, func(e *entry) bool { return isBlock(e) && mayProceed(e) }, func(blocks []entry) error { return o.finish(blocks...) })
+			err = o.visit(p, all, func(e *entry) bool { return isOwnBlock(e) && mayProceed(e) }, func(blocks []entry) error { return o.finish(blocks...) })
+		}
+		if err == nil {
+			err = o.dropBorrowedBlocks()
 		}
 		if err != nil {
 			return err
@@ -196,6 +200,8 @@ func (o *Offline) finish(done ...entry) error {
 		case errors.Is(err, forced.ErrNoCopy), keyspace.KindOf(e.Key) == keyspace.Upload:
 		case copied.Version.IsZero(): // The ring may have purged a tombstone already.
 			behind = visible.Exists()
+		case copied.Version == e.Version:
+			behind = o.lacksBlocks(&e.Record)
 		default:
 			behind = e.Version.Newer(copied.Version) && keyspace.KindOf(e.Key) != keyspace.Block
 		}

@@ -158,13 +158,14 @@ func (o *Offline) write(ctx context.Context, at ring.ID, op *node.Op) (node.Resu
 			next.Expires = visible.Expires
 		}
 		existed := visible.Exists() || uncopied // A key outside the copy must not be reported as missing.
-		next.History = historyAfter(&seen, seen.Version == own.Version, kv.Outcome{Request: op.Request, Version: version, Existed: existed})
+		waits := seen.Version == own.Version && !isBorrowed(&own)
+		next.History = historyAfter(&seen, waits, kv.Outcome{Request: op.Request, Version: version, Existed: existed})
 		// The client has seen the ring's newer value instead of the peer's last write (mutant offlineLoserDropped). If that
 		// write has been replayed, it is a conflict already or has been overwritten, which an answer cannot show.
 		replayed := own.Version == o.answers.get(op.Key).replayed
-		lost := !replayed && o.newPass(ctx).conflicts(&own, &latest) && !offlineLoserDropped.on()
+		lost := !replayed && o.newPass(ctx).conflicts(&own, &latest) && !o.leavesToSource(&own, &latest) && !offlineLoserDropped.on()
 		if lost {
-			if err := o.replayer.archive.conflicts.put(entry{Record: own}); err != nil {
+			if err := o.keep(&own); err != nil {
 				return node.Result{}, err
 			}
 		}
@@ -176,7 +177,8 @@ func (o *Offline) write(ctx context.Context, at ring.ID, op *node.Op) (node.Resu
 			continue
 		}
 		r := node.Result{Found: existed, Version: version, Expires: next.Expires, Fresh: true}
-		if own.Manifest && own.Version == latest.Version { // The blocks of the ring's value must stay until the ring has this write.
+		// The blocks of the ring's value must stay until the ring has this write.
+		if own.Manifest && own.Version == latest.Version && !o.hasBorrowedBlocks(&own) {
 			r.Replaced = own.Value
 		}
 		return r, nil

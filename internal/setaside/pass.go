@@ -75,7 +75,7 @@ func (p *pass) postpone(e *entry, err error) {
 func (p *pass) conflicts(loser, winner *node.Record) bool {
 	kind := keyspace.KindOf(loser.Key)
 	isData := kind != keyspace.Upload && kind != keyspace.Setting && kind != keyspace.Conflict
-	overwritten := forced.Succeeds(winner, loser.Version)
+	overwritten := forced.Succeeds(winner, loser.Version) || forced.AuthorContinued(winner, loser.Version)
 	if paged(loser) { // The winner's author may have had the head without all of its pages.
 		overwritten = forced.SameWrite(winner.Version, loser.Version)
 	}
@@ -184,9 +184,19 @@ func (p *pass) decide(d *decisions, e entry, current *node.Record) (err error) {
 	case paged(&e.Record):
 		err = p.replayCollection(&e)
 	case forced.SameWrite(e.Version, current.Version):
+		err = p.supplyBlocks(&e.Record)
+	case e.Version.Newer(current.Version) && p.neverCommitted(&e):
+		return p.offline.writes.drop(e)
 	case e.Version.Newer(current.Version):
+		if err := p.supplyBlocks(&e.Record); err != nil {
+			return err
+		}
 		return p.offer(d, e, current)
+	case p.offline != nil && p.offline.leavesToSource(&e.Record, current):
 	case p.conflicts(&e.Record, current) && !p.wasInherited(&e) && !losersDropped.on():
+		if p.offline != nil {
+			err = p.offline.keepBlocks(&e.Record)
+		}
 		d.losers = append(d.losers, entry{Record: e.Record})
 	case e.Manifest && e.Exists() && p.offline == nil:
 		err = p.noteLostManifest(&e, current)
@@ -195,6 +205,11 @@ func (p *pass) decide(d *decisions, e entry, current *node.Record) (err error) {
 		d.done = append(d.done, e)
 	}
 	return err
+}
+
+// neverCommitted reports whether an entry that is newer than the ring's record is the copy of a failed write; see exchange.go.
+func (p *pass) neverCommitted(e *entry) bool {
+	return p.offline != nil && e.Request == borrowed && !p.offline.Copy.Forced(e.Place) && !borrowedReplayed.on()
 }
 
 // continuesUpload reports whether an upload record must keep its version, because its upload may still be running.
@@ -229,6 +244,9 @@ func (p *pass) offer(d *decisions, e entry, current *node.Record) error {
 		}
 	}
 	record := e.Record
+	if isBorrowed(&record) {
+		record.Request = node.RequestID{}
+	}
 	if versionsRenewed.on() {
 		record.Version.Time = max(record.Version.Time, uint64(p.server.Runtime.Now().UnixMilli())<<16)
 	}

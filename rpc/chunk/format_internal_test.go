@@ -18,3 +18,12 @@ func TestKeyspaceKnowsTheBlocksOfAManifest(t *testing.T) {
 		t.Error("a block of another upload has the same prefix")
 	}
 }
+
+// A peer that replays another's chunked value writes its upload record without this package.
+func TestSealedUploadIsValid(t *testing.T) {
+	key, m := []byte("file"), Manifest{Upload: UploadID{1, 15: 2}, Size: 3, BlockBytes: 64, index: make([]hash, 1)}
+	got, err := parseUpload(ring.Hash(key), keyspace.SealedUpload(key, m.encode()))
+	if err != nil || got.upload() != m.Upload || got.Size != m.Size || got.BlockBytes != m.BlockBytes || !got.Sealed {
+		t.Errorf("got %+v and %v for %+v", got, err, m)
+	}
+}

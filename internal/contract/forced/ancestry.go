@@ -26,6 +26,22 @@ func Succeeds(r *kv.Record, v kv.Version) bool {
 	return SameWrite(r.Version, v) || found && SameWrite(anchor, v)
 }
 
+// MayHaveForgotten reports whether a record's History may have listed version v, and is now too short for it.
+func MayHaveForgotten(r *kv.Record, v kv.Version) bool {
+	n := r.History.Len()
+	return n > 0 && (n == kv.MaxOutcomes || r.Tombstone) && r.History.At(0).Version.Newer(v)
+}
+
+// AuthorContinued reports whether v is an offline write whose author has written the key so often since that v has left the
+// record's History. Another peer may still have a copy of v. The author has either overwritten it, or kept it as a conflict.
+func AuthorContinued(r *kv.Record, v kv.Version) bool {
+	if !IsOffline(v) || r.History.Len() < kv.MaxOutcomes {
+		return false
+	}
+	oldest := r.History.At(0).Version
+	return oldest.Origin == v.Origin && oldest.Newer(v)
+}
+
 // Anchored returns next, which is previous with one more outcome, with the anchor that it needs. That is the last version
 // before the forced election with the given epoch once it leaves the History, and until then the anchor of previous. A
 // wrong clock can only make that the wrong one of the record's ancestors.

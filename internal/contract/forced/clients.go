@@ -13,6 +13,7 @@ type Offline interface {
 	Idle() bool
 	Do(ctx context.Context, op kv.Op) (kv.Result, error)
 	List(ctx context.Context, arc ring.Arc, from kv.Cursor, limit int) (entries []kv.Entry, ok bool, err error)
+	Lend(q *BorrowRequest) (BorrowResponse, error)
 }
 
 // ErrOffline rejects an offline answer; see RequireQuorum. The caller can retry when the other peers are back.

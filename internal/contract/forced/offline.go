@@ -32,6 +32,16 @@ type Copy interface {
 	List(arc ring.Arc, from kv.Cursor, limit int) ([]kv.Entry, error)
 	// Full reports whether the replica's store refuses writes.
 	Full() bool
+	// Records lists the replica's store, including the key ranges of which the peer has no complete copy.
+	Records() Lister
+	// Covers reports whether the peer has a copy of any part of a key range, or would get one if it had a quorum.
+	Covers(arc ring.Arc) bool
+	// Forced reports whether the peer knows of a forced election in the history of a ring position.
+	Forced(at ring.ID) bool
+	// Origin returns the Version.Origin of the peer's offline writes.
+	Origin() uint64
+	// Others returns the addresses of the other servers that the peer remembers.
+	Others() []string
 	// Visible returns a record as a read must see it, which is as a tombstone if it has expired.
 	Visible(r kv.Record) kv.Record
 	// NextVersion returns the version for a write that replaces the given one, unless its kv.Op.Deadline has passed.

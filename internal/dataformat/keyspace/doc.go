@@ -11,7 +11,7 @@
 //	Journal  "journal" 0 {TAG}                          the writes of a transaction, until all of them are applied
 //	Reply    "reply" 0 {TAG} ...                        a saved reply that is too large for a record's receipts
 //	Access   "access." NAME                             the list of revoked tokens
-//	Setting  "setting." NAME                            a ring-wide Redis parameter, or the time of the last snapshot
+//	Setting  "setting." NAME                            a ring-wide Redis parameter, the time of the last snapshot, or a list of peers
 //	Conflict "conflict" 0 ...                           a value that has lost against a newer write; see package conflict
 //
 // The prefixes are part of the data format, so they never change. No other package spells one, except that package ring

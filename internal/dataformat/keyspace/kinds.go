@@ -3,6 +3,8 @@ package keyspace
 import (
 	"bytes"
 	"encoding/binary"
+	"encoding/hex"
+	"encoding/json"
 )
 
 // The prefixes of stored keys. The package comment describes the rest of each key.
@@ -19,7 +21,10 @@ const (
 	ReplyPrefix     = Reserved + "reply\x00"
 	AccessPrefix    = Reserved + "access."
 	SettingPrefix   = Reserved + "setting."
-	ConflictPrefix  = Reserved + "conflict\x00"
+
+	// RosterPrefix and a cluster ID form the setting that lists the cluster's peers.
+	RosterPrefix   = SettingPrefix + "peers."
+	ConflictPrefix = Reserved + "conflict\x00"
 )
 
 // minPageKey is the length of a page's key if its tag is empty.
@@ -141,4 +146,22 @@ func BlocksIn(indexKey, index []byte) (keys [][]byte) {
 		keys = append(keys, append([]byte(prefix), index[:blockHashBytes]...))
 	}
 	return keys
+}
+
+// SealedUpload returns the value of the upload record for a complete chunked value, or nil if the manifest is too short.
+func SealedUpload(key, manifest []byte) []byte {
+	if len(manifest) < manifestHeaderBytes {
+		return nil
+	}
+	record, _ := json.Marshal(struct { // bytes and numbers can always be encoded
+		Key        []byte `json:"key"`
+		Upload     string `json:"upload"`
+		Size       uint64 `json:"size"`
+		BlockBytes uint32 `json:"block_bytes"`
+		Sealed     bool   `json:"sealed"`
+	}{
+		key, hex.EncodeToString(manifest[1 : 1+uploadIDBytes]), binary.BigEndian.Uint64(manifest[1+uploadIDBytes:]),
+		binary.BigEndian.Uint32(manifest[manifestHeaderBytes-4:]), true,
+	})
+	return record
 }

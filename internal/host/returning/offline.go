@@ -23,7 +23,7 @@ func (r *Replica) newOffline() *setaside.Offline {
 	r.overwritten = make(overwrittenValues, maxOverwritten)
 	return setaside.NewOffline(r.replayer, setaside.Peer{
 		Copy: memberCopy{r.Core.Internal(contract.InModule{}).Copy(), r.Standing}, Do: r.Core.Do, Report: r.replayed,
-		Overwritten: r.overwritten.add,
+		Overwritten: r.overwritten.add, Borrow: r.Peers.Internal(contract.InModule{}).Borrow,
 	})
 }
 
@@ -93,7 +93,7 @@ func (r *Replica) DescribeOffline() *chordv1.OfflineStatus {
 
 // CheckNoOfflineWrites refuses a leave, after which the operator would delete the only copy of those writes.
 func (r *Replica) CheckNoOfflineWrites() error {
-	const refusal = "this server has the only copy of writes that it accepted offline (records: %d)"
+	const refusal = "this server may have the only copy of writes that were accepted offline (records: %d)"
 	switch s := r.OfflineStatus(); {
 	case s.Waiting == 0:
 		return nil
@@ -108,7 +108,7 @@ func (r *Replica) CheckNoOfflineWrites() error {
 func (r *Replica) WarnOfOfflineWrites() {
 	if s := r.OfflineStatus(); s.Waiting > 0 {
 		r.Log.Warn().Int64("waiting", s.Waiting).Str("data", r.Data.Path()).
-			Msg("stopping with offline writes that have no other copy; keep the data directory, and start this peer again")
+			Msg("stopping with offline writes that may have no other copy; keep the data directory, and start this peer again")
 	}
 }
 
@@ -128,7 +128,7 @@ func (r *Replica) WatchOffline(ctx context.Context, admit func() error) error {
 		s.Active = s.Active && running // after a restart within the program, the peer first looks for its ring again
 		switch {
 		case s.Active && !was:
-			r.Log.Warn().Strs("missing", s.Missing).Msg("working offline: gets may be stale, and writes stay on this peer until it has a quorum")
+			r.Log.Warn().Strs("missing", s.Missing).Msg("working offline: gets may be stale, and writes stay on this peer, and on those that it reaches, until one has a quorum")
 		case was && !running:
 			r.Log.Info().Int64("waiting", s.Waiting).Msg("stopping or restarting without a quorum, and therefore no longer working offline")
 		case was && !s.Active:

@@ -106,7 +106,7 @@ func New(s Setup, registry *prometheus.Registry) *Replica {
 	}, func() float64 { return float64(r.keeper.Status().Replaying) }))
 	registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "chord_offline_writes",
-		Help: "Records that this peer has written without a quorum, and has yet to give to the ring.",
+		Help: "Records that this peer has written or copied without a quorum, and has yet to give to the ring.",
 	}, func() float64 { return float64(r.Data.Aside.OfflineWrites()) }))
 	hooks := forced.Hooks{Electing: r.electing, Elected: r.elected, SetAside: r.setAside, Refuses: s.Peers.Internal(contract.InModule{}).Refuses}
 	if s.PeerToPeer {

@@ -31,7 +31,7 @@ func (o Offline) awaited() string {
 func worksOffline(x *exam) []Finding {
 	return x.each(func(p *Process) (Finding, bool) {
 		o := p.Offline
-		f := p.found(DescribeOffline(o), "it has no quorum, so its gets may be stale, other peers do not see its writes, and conditional writes fail",
+		f := p.found(DescribeOffline(o), "it has no quorum, so its gets may be stale, only the peers that it reaches see its writes, and conditional writes fail",
 			Step{Text: "start the missing peers, or connect this peer to them; it then replays its writes by itself, so keep its data directory"})
 		if o.Disconnected != "" {
 			f.Why += "; it does not look for its ring, because " + o.Disconnected
@@ -53,7 +53,7 @@ func worksOffline(x *exam) []Finding {
 // offlineWrites reports the writes that are left on servers that no longer work offline.
 func offlineWrites(x *exam) []Finding {
 	return x.each(func(p *Process) (Finding, bool) {
-		f := p.found(DescribeOffline(p.Offline), "other peers cannot see an offline write before its replay", Step{Text: "keep the peer running"})
+		f := p.found(DescribeOffline(p.Offline), "peers with a quorum cannot see an offline write before its replay", Step{Text: "keep the peer running"})
 		switch {
 		case p.Offline.Error != "":
 			f.Why += ", which is stuck: " + p.Offline.Error

@@ -341,6 +341,10 @@ const (
 	BoundKept
 	// OfflineAdvances: an offline write advances the replica's clock.
 	OfflineAdvances
+	// DepartedCounted: a peer that has left for good still counts in the majority of all peers.
+	DepartedCounted
+	// AliasesCounted: each former address of a peer counts in that majority.
+	AliasesCounted
 	// RefillBlocksPurge: an owner purges no new tombstones in a key range while it fills the next owner.
 	RefillBlocksPurge
 	// LearnerUnpurged: a server that is being filled keeps the tombstones that the replicas purge.

@@ -49,7 +49,7 @@ var names = []string{
 	"small-ring-outranked", "half-outranks", "returned-outranks", "copy-swept",
 	"all-inherited", "rival-inherited",
 	"offline-early", "offline-unfilled",
-	"time-set-back", "tie-fastest", "time-undoubted", "bound-kept", "offline-advances",
+	"time-set-back", "tie-fastest", "time-undoubted", "bound-kept", "offline-advances", "departed-counted", "aliases-counted",
 	"refill-blocks-purge", "learner-unpurged", "purge-restarts-fill",
 	"dropped-witness", "backup-unrefilled",
 	"one-unfilled", "one-dropped", "disk-unchecked", "disk-checked-once", "claims-ignored",

@@ -8,6 +8,7 @@ import (
 	"github.com/chordkv/chord/node/internal/env"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/kv"
+	"github.com/chordkv/chord/ring"
 )
 
 // neighborhood holds the neighbors that a server knew when it was last on the majority side of its ring.
@@ -59,12 +60,13 @@ type poll struct {
 	repairing bool     // this server has a key range that is unowned or not in sync
 	responses []response
 
-	remembered int // the number of other servers that this one remembers, with Config.WorkOffline
+	reachesMost bool // see Roster
 }
 
 type response struct {
 	addr    string
-	pending bool // the server has not been asked yet, or the call has timed out
+	id      ring.ID // zero unless the server is in a ring
+	pending bool    // the server has not been asked yet, or the call has timed out
 	reached bool
 	refused bool // the machine is reachable, and no server runs there
 	inSync  bool // the server owns all its key ranges, and their replicas are in sync
@@ -280,7 +282,7 @@ func (h *neighborhood) judge(p *poll) {
 	current := !p.began.Before(h.woke)
 	h.present = majority && current && (h.present || intact || neighborStayed && !p.repairing)
 	h.last.stayed = h.present || current && neighborStayed
-	h.last.reachesMost = h.config.WorkOffline && current && running+1 > p.remembered-running
+	h.last.reachesMost = current && p.reachesMost
 	if side == kv.SideMajority && h.config.WorkOffline && !h.present {
 		side = kv.SideReturned
 	}

@@ -93,18 +93,32 @@ func (c localCopy) List(arc ring.Arc, from kv.Cursor, limit int) ([]kv.Entry, er
 
 func (c localCopy) Full() bool { return c.replica.Store.Writable() != nil }
 
+func (c localCopy) Records() forced.Lister { return c.replica.Store }
+
+// Covers assumes that a replica set with room takes in every peer that returns.
+func (c localCopy) Covers(arc ring.Arc) bool {
+	return slices.ContainsFunc(c.replica.Promises.Within(arc), func(p kv.Promise) bool {
+		return !p.Filled.IsZero() || len(p.Group) > 0 && len(p.Group) < c.Config.Replicas
+	})
+}
+
+func (c localCopy) Forced(at ring.ID) bool { return c.replica.Promises.At(at).Lineage.Forced != 0 }
+
+func (c localCopy) Origin() uint64 { return forced.OfflineOrigin(c.replica.Clock.Origin) }
+
+func (c localCopy) Others() []string { return c.ring.Known() }
+
 func (c localCopy) Visible(r kv.Record) kv.Record { return c.replica.Lapsed(r) }
 
 func (c localCopy) NextVersion(ctx context.Context, after kv.Version, previous uint64, deadline int64) (kv.Version, error) {
-	clock := &c.replica.Clock
-	t, err := clock.Provisional(ctx, after.Time, previous)
+	t, err := c.replica.Clock.Provisional(ctx, after.Time, previous)
 	if err == nil && c.overdue(deadline) {
 		err = kv.ErrOverdue
 	}
-	return kv.Version{Time: t, Origin: forced.OfflineOrigin(clock.Origin)}, err
+	return kv.Version{Time: t, Origin: c.Origin()}, err
 }
 
 func (c localCopy) Present(after kv.Version) (kv.Version, error) {
 	v, err := c.replica.Clock.Next(after)
-	return kv.Version{Time: v.Time, Origin: forced.OfflineOrigin(v.Origin)}, err
+	return kv.Version{Time: v.Time, Origin: c.Origin()}, err
 }

@@ -47,6 +47,8 @@ var rights = map[string]roles{
 	chordv1.ReplicaService_Outline_FullMethodName: processes,
 	chordv1.ReplicaService_Name_FullMethodName:    processes,
 
+	chordv1.ExchangeService_Borrow_FullMethodName: processes,
+
 	chordv1.KVService_Get_FullMethodName:         users,
 	chordv1.KVService_Put_FullMethodName:         users,
 	chordv1.KVService_Delete_FullMethodName:      users,

@@ -196,7 +196,7 @@ func backlogOf(ctx context.Context, method string) *backlog {
 		chordv1.KVService_Watch_FullMethodName, chordv1.KVService_WatchPrefix_FullMethodName:
 		return &c.kv
 	case chordv1.ReplicaService_Grant_FullMethodName, chordv1.ReplicaService_Batch_FullMethodName, chordv1.ReplicaService_List_FullMethodName,
-		chordv1.ReplicaService_Outline_FullMethodName, chordv1.ReplicaService_Name_FullMethodName:
+		chordv1.ReplicaService_Outline_FullMethodName, chordv1.ReplicaService_Name_FullMethodName, chordv1.ExchangeService_Borrow_FullMethodName:
 		return &c.replica
 	}
 	return nil
