@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/contract"
+	"github.com/chordkv/chord/internal/contract/forced"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 )
@@ -62,6 +63,7 @@ type dataRequest struct {
 	replaces []node.Version
 	promises []node.Promise
 	handover *contract.HandoverRequest
+	borrow   *forced.BorrowRequest
 	ranges   []node.OwnedRange // that are to be confirmed
 
 	said *node.Hello // of who says hello while it waits to start a ring, or has started one
@@ -88,6 +90,7 @@ type dataAnswer struct {
 	granted  node.Granted
 	handover contract.HandoverState
 	refused  []bool // ranges
+	lent     forced.BorrowResponse
 }
 
 var (

@@ -37,6 +37,9 @@ type offlineCheck struct {
 	sides sides
 
 	forced []ring.Arc // of all forced elections
+
+	held         []holdings              // of the last minute, oldest first
+	offlineSince map[*Host]time.Duration // zero unless the peer works offline
 }
 
 // offlineKey is what the clients of all peers know of a key.
@@ -62,6 +65,7 @@ type offlineDebt struct {
 // newOfflineCheck adds its hooks to those of the runner's other checks.
 func newOfflineCheck(r *runner, o *Options) *offlineCheck {
 	c := &offlineCheck{r: r, keys: make(map[string]*offlineKey), begun: make(map[int]offlineDebt), full: make(map[*Host]bool), sides: make(sides)}
+	c.offlineSince = make(map[*Host]time.Duration)
 	deeded := o.Deeded
 	o.applying, o.wroteOffline, o.forcing = c.applying, c.wrote, c.forcing
 	o.settingAside = func(h *Host) { c.full[h] = false } // Until its refill, the peer serves only the records that it has.
@@ -174,8 +178,16 @@ func (c *offlineCheck) applying(h *Host, records []node.Record) {
 }
 
 // wrote is Options.wroteOffline.
-func (c *offlineCheck) wrote(h *Host, record *node.Record, previous node.Version) {
-	k := c.key(record.Key)
+func (c *offlineCheck) wrote(h *Host, record, replaced *node.Record) {
+	k, previous := c.key(record.Key), replaced.Version
+	switch given := c.r.returned.key(record.Key).given; {
+	case previous.Newer(record.Version):
+		c.redated(h, replaced, record)
+		return
+	case slices.ContainsFunc(given, func(n node.Note) bool { return n.Version == record.Version }):
+		c.copied(h, record)
+		return
+	}
 	c.r.returned.wroteOffline(h, record, previous)
 	stored, _ := h.Store().VersionAt(record.Place, record.Key) // a store in memory never fails
 	if stored.Newer(previous) && !slices.Contains(k.wrote[h], stored) {
@@ -200,6 +212,11 @@ func (c *offlineCheck) judgeConflicts(key []byte, aside []node.Record) {
 func (c *offlineCheck) sample() {
 	c.sides.update(c.r)
 	for _, h := range c.r.w.hosts {
+		if !awake(h) || !h.traits.offline.Copy.Offline() {
+			c.offlineSince[h] = 0
+		} else if c.offlineSince[h] == 0 {
+			c.offlineSince[h] = c.r.w.now
+		}
 		if awake(h) && !c.full[h] && len(c.r.hosts) <= c.r.s.Node.Replicas { // The first copy may need no change of a promise.
 			h.Go(func() { c.checkCopy(h) })
 		}

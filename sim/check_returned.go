@@ -159,7 +159,7 @@ func (c *returnedCheck) fail(key []byte, format string, args ...any) {
 func (c *returnedCheck) judge() {
 	aside := make(map[string][]node.Record)
 	for _, h := range c.r.w.Hosts() {
-		if h.generation > 0 || h.incarnation > 0 && !h.Running() {
+		if h.generation > 0 || h.incarnation > 0 && !h.Running() && !h.trait().departed {
 			return
 		}
 		for _, head := range h.setAside() {

@@ -65,6 +65,8 @@ type traits struct {
 	archive  *setaside.Archive  // of a peer; a part of the disk
 	replayer *setaside.Replayer // of the latest process
 	offline  *setaside.Offline  // of the latest process
+	waiting  [2]*store.Memory   // the archive's latest stores for pending records and offline writes, or nil
+	departed bool               // the server has left for good
 	partners forced.Partners    // a part of the disk
 
 	shown map[string]node.Version // by key, the newest version that the ring has shown to offline

@@ -96,6 +96,9 @@ func (h *Host) hello() *node.Hello {
 		Addr: h.addr, Process: h.Identity(), Member: p.Ready(), Nodes: p.Nodes(), Clock: h.Now(),
 		Replicas: cfg.Replicas, WriteQuorum: write, ReadQuorum: read, Placement: h.w.options.Placement,
 	}
+	if h.w.options.keepsTime {
+		a.SettlesTime, a.RingTime = true, p.RingTime().Agreed
+	}
 	if t := h.traits; a.Member || t != nil && t.wasPart {
 		a.Cluster = h.w.cluster
 	}

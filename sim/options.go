@@ -89,9 +89,11 @@ type Options struct {
 	applying   func(*Host, []node.Record)
 	downgraded func(h *Host) bool // if not nil, reports whether a server writes the oldest data format
 
-	wroteOffline func(*Host, *node.Record, node.Version) // if not nil, called with an offline write and the one that it has replaced
-	settingAside func(*Host)                             // if not nil, called when a peer sets abandoned records aside
-	forcing      func(*Host, forced.Election)            // if not nil, called before a peer stores a forced election
+	wroteOffline func(h *Host, record, replaced *node.Record) // if not nil, called with an offline write and the one that it has replaced
+	// keepsTime makes peers compare their clocks; see Host.keepTime.
+	keepsTime    bool
+	settingAside func(*Host)                  // if not nil, called when a peer sets abandoned records aside
+	forcing      func(*Host, forced.Election) // if not nil, called before a peer stores a forced election
 
 	lossesCleared func() // if not nil, called when peers have confirmed the replays for all forced elections
 

@@ -120,6 +120,7 @@ func newRunner(s Scenario, observer Observer) (*runner, error) {
 	if s.hasFault(faultCorrupt) {
 		o.corrupted = r.corruptionFound
 	}
+	o.keepsTime = s.Node.PeerToPeer && s.hasData() && s.hasFault(FaultClock)
 	if s.Zones {
 		o.Zones = s.Groups
 	}
@@ -260,6 +261,7 @@ func (r *runner) begin() error {
 	}
 	if r.offline != nil {
 		r.offline.sample()
+		r.offline.sampleHoldings()
 	}
 	r.startChurn()
 	r.startFaults()

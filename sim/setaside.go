@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/contract/forced"
@@ -19,9 +20,17 @@ func (h *Host) installForcedHooks(p *node.Process) {
 	if o := &h.w.options; o.Config.PeerToPeer && !o.Bare {
 		t := h.trait()
 		if t.archive == nil {
+			clear(t.waiting[:])
 			m := setaside.InMemory(func() node.Store { return store.NewMemory() })
-			offline := setaside.InMemory(func() node.Store { return offlineDisk{store.NewMemory(), h} })
-			t.archive, _ = setaside.Open(setaside.Media{Unmerged: m, Pending: m, Conflicts: m, Offline: offline, Replaced: m}) // nothing is opened yet
+			pending := setaside.InMemory(func() node.Store {
+				t.waiting[0] = store.NewMemory()
+				return t.waiting[0]
+			})
+			offline := setaside.InMemory(func() node.Store {
+				t.waiting[1] = store.NewMemory()
+				return offlineDisk{t.waiting[1], h}
+			})
+			t.archive, _ = setaside.Open(setaside.Media{Unmerged: m, Pending: pending, Conflicts: m, Offline: offline, Replaced: m}) // nothing is opened yet
 		}
 		replayer := setaside.NewReplayer(t.archive, setaside.Server{
 			Ring: server.Replays(), Runtime: hostRuntime{h}, Ready: p.Ready, Placement: p.Placement, Sizes: smallSizes,
@@ -57,10 +66,10 @@ func (h *Host) installForcedHooks(p *node.Process) {
 			return r, err
 		}
 		offline := setaside.NewOffline(replayer, setaside.Peer{
-			Copy: server.Copy(), Do: do, Report: func(setaside.Report) {},
+			Copy: server.Copy(), Do: do, Borrow: hostPeers{h}.borrow, Report: func(setaside.Report) {},
 			Overwritten: func(_, _ []byte) {}, // no workload writes chunked values
 		})
-		t.replayer, t.offline, t.shown = replayer, offline, shown
+		t.replayer, t.offline, t.shown, hooks.Shared = replayer, offline, shown, offline.Shared
 		h.Go(func() { replayer.Run(context.Background()) })
 		h.Go(func() { offline.Run(context.Background()) })
 		if o.lossesCleared != nil {
@@ -78,13 +87,24 @@ type offlineDisk struct {
 
 // Replace implements node.Store.
 func (d offlineDisk) Replace(records []node.Record, expected []node.Version) ([]bool, error) {
+	replaced := make([]node.Record, len(records))
+	for i, r := range records {
+		replaced[i], _, _ = d.GetAt(r.Place, r.Key) // a store in memory never fails
+	}
 	done, err := d.Memory.Replace(records, expected)
 	for i := range done {
 		if written := d.h.w.options.wroteOffline; done[i] && written != nil {
-			written(d.h, &records[i], expected[i])
+			written(d.h, &records[i], &replaced[i])
 		}
 	}
 	return done, err
+}
+
+// borrow implements setaside.Peer.Borrow. It counts as a Fetch without a key.
+func (p hostPeers) borrow(ctx context.Context, addr string, q *forced.BorrowRequest) (forced.BorrowResponse, error) {
+	a, err := p.data(ctx, MethodFetch, ring.Ref{Addr: addr}, dataRequest{borrow: q})
+	a.lent.Records = slices.Clone(a.lent.Records)
+	return a.lent, err
 }
 
 // offline returns what serves the clients of the host's server, or nil if they use the ring directly at present.

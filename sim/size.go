@@ -135,6 +135,7 @@ func (w *World) answerSize(c *call) (size, wired int) {
 
 func (d *dataAnswer) size() int {
 	size := replicaAnswerSize(d.versions, d.found) + 16*len(d.sums) + len(d.result.Value) + answersSize(d.answers)
+	size += 16*len(d.lent.Summaries) + 32*len(d.lent.Entries) + replicaRequestSize(node.Ballot{}, d.lent.Records, nil)
 	for _, part := range d.parts {
 		size += replicaAnswerSize(part.Versions, part.Found)
 	}

@@ -21,7 +21,8 @@ import (
 // scenario, so its YAML shows which values were chosen.
 //
 // A scenario with nights has different variants: they have 2 to 12 servers, keep the workload, and vary the absences.
-// If they are peers, the variants with an odd seed work offline, and have additional outages and operations.
+// If they are peers, the variants with an odd seed work offline, and have additional outages and operations. Half of
+// those have wrong clocks, and half have departures.
 //
 // Some bugs appear only when one kind of fault is frequent and another is absent. Running a fixed scenario with many
 // seeds would miss those bugs (Groce et al., "Swarm testing", ISSTA 2012).

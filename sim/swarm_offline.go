@@ -1,6 +1,9 @@
 package sim
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // drawOffline makes the peers of a variant work offline. Nights cause restarts with nobody in reach, and handoffs. The
 // outages that chance would rarely arrange come before the first night.
@@ -49,6 +52,24 @@ func (s *Scenario) drawOffline(r *Rand) {
 		Workload{Op: OpPut, Rate: 0.6, Keys: keys, Retries: retries},
 		Workload{Op: OpDelete, Rate: 0.1, Keys: keys, Retries: retries},
 		Workload{Op: OpGet, Rate: 2, Keys: keys, Retries: retries})
+	if r.chance(0.5) {
+		s.drawWrongClocks(r, order)
+	}
+	if r.chance(0.5) && s.Nodes > 2 { // about two departures
+		s.Churn = append(s.Churn, Churn{Kind: ChurnPoisson, From: max(start, end), Leaves: rounded(2 / s.Duration.Seconds()), Floor: max(2, s.Nodes-2)})
+	}
+}
+
+// drawWrongClocks makes one or two clocks wrong for a while. The checks of TTLs know only the true time, which the ring
+// need not have then, so no key gets a TTL.
+func (s *Scenario) drawWrongClocks(r *Rand, order []int) {
+	offsets := []time.Duration{time.Second, time.Minute, 2 * time.Hour, 11 * time.Hour}
+	for range 1 + r.IntN(2) {
+		f := Fault{Kind: FaultClock, At: stretched(r, s.Duration/6), For: stretched(r, s.Duration/3), Nodes: []int{order[r.IntN(len(order))]}}
+		f.Offset = offsets[r.IntN(len(offsets))] * time.Duration(2*r.IntN(2)-1)
+		s.Faults = append(s.Faults, f)
+	}
+	s.Workload = slices.DeleteFunc(s.Workload, func(w Workload) bool { return w.TTL > 0 })
 }
 
 // droppedPeersMeet stops most peers in turn, slowly enough for the others to keep their quorum. They then return
