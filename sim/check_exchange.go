@@ -132,11 +132,11 @@ func (c *offlineCheck) redated(h *Host, old, record *node.Record) {
 			move(&list[i])
 		}
 	}
-	for _, written := range history.writes {
-		move(&written.version)
+	for _, value := range slices.Sorted(maps.Keys(history.writes)) {
+		move(&history.writes[value].version)
 	}
-	for number, d := range c.begun {
-		if d.own == old.Version {
+	for _, number := range slices.Sorted(maps.Keys(c.begun)) {
+		if d := c.begun[number]; d.own == old.Version {
 			d.own = record.Version
 			c.begun[number] = d
 		}

@@ -2,6 +2,7 @@ package owner
 
 import (
 	"encoding/json"
+	"maps"
 	"slices"
 
 	"github.com/chordkv/chord/node/internal/mutant"
@@ -58,8 +59,8 @@ func (r Roster) Enter(id ring.ID, addr string, left bool) []byte {
 
 // at returns the ID of the peer that has last been at an address.
 func (r Roster) at(addr string) (id string, found bool) {
-	for id, peer := range r { // At most one matches, so the order does not matter.
-		if slices.Contains(peer.Addrs, addr) {
+	for _, id := range slices.Sorted(maps.Keys(r)) {
+		if slices.Contains(r[id].Addrs, addr) {
 			return id, true
 		}
 	}
@@ -83,7 +84,7 @@ func (r Roster) reachesMost(self ring.ID, known []string, responses []response) 
 		}
 	}
 	silent := make(map[string]bool)
-	for id := range r {
+	for _, id := range slices.Sorted(maps.Keys(r)) {
 		silent[id] = true
 	}
 	for _, addr := range known {
@@ -93,12 +94,12 @@ func (r Roster) reachesMost(self ring.ID, known []string, responses []response) 
 	}
 	lead := 0
 	counts := func(name string) bool { return !r[name].Left || mutant.DepartedCounted.On() }
-	for name := range reached {
+	for _, name := range slices.Sorted(maps.Keys(reached)) {
 		if delete(silent, name); counts(name) {
 			lead++
 		}
 	}
-	for name := range silent {
+	for _, name := range slices.Sorted(maps.Keys(silent)) {
 		if counts(name) {
 			lead--
 		}
