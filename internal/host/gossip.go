@@ -61,6 +61,7 @@ type gossiper struct {
 	counted   *telemetry.Counters
 	otherRing *otherRing
 	upgrade   *upgrade.Tracker
+	reach     *reach.Table
 	directory *frontend.Directory
 
 	mu     sync.Mutex
@@ -203,16 +204,19 @@ func (c *gossiper) events() gossip.Events {
 			c.witness.Hear(eventlog.Alive, m)
 			c.counted.Back(m.Addr)
 			c.otherRing.forget(m.Addr)
+			c.reach.Gossiped(m.Addr, false)
 			c.upgrade.Gossiped(m.Addr, m.Identity.String(), m.Programs)
 			c.core.HearAlive(ctx, m.Nodes())
 		},
 		Dead: func(ctx context.Context, m gossip.Member) {
 			said(m).Msg("gossip: a server is reported dead")
 			c.witness.Hear(eventlog.Dead, m)
+			c.reach.Gossiped(m.Addr, true)
 			c.core.HearDead(ctx, m.Nodes())
 		},
 		Left: func(ctx context.Context, m gossip.Member) {
 			said(m).Bool("left", m.Left).Msg("gossip: a server is stopping")
+			c.reach.Gossiped(m.Addr, true)
 			if m.Left {
 				c.witness.Hear(eventlog.Left, m)
 				c.directory.Left(m.Identity.String())
