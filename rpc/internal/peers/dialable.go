@@ -26,7 +26,9 @@ const callBackTime = 3 * time.Second
 
 // AskCallBack implements contract.RPCPeers.
 func (p fullPeers) AskCallBack(ctx context.Context, addr string) (contract.CallBack, error) {
-	ctx, cancel := context.WithTimeout(ctx, 3*callBackTime+self.LatenessOf(p.local).Grace(addr))
+	signal := self.LatenessOf(p.local)
+	wait := lateness.Begin(signal, addr, 3*callBackTime)
+	ctx, cancel := context.WithTimeout(ctx, wait.Timeout)
 	defer cancel()
 	request := self.HelloRequest(p.local)
 	request.CallBack, request.Self.Addr = true, p.directAddr()
@@ -40,6 +42,9 @@ func (p fullPeers) AskCallBack(ctx context.Context, addr string) (contract.CallB
 	}
 	if bytes.Equal(m.GetSelf().GetId(), p.local.Identity.Process[:]) {
 		return contract.CallBack{}, fmt.Errorf("%s leads to this server itself", addr)
+	}
+	if outcome.GetError() != "" && (signal.Widespread() || !wait.Conclusive(0)) { // the peer could not know of that load
+		return contract.CallBack{}, wire.ErrOverloaded
 	}
 	h, err := wire.HelloFromProto(addr, m)
 	p.aliases.Greeted(addr, m)
