@@ -77,7 +77,7 @@ func newLargeRing(t *testing.T) *largeRing {
 	return &largeRing{t: t, servers: all[:*largeServers], spares: all[*largeServers:], secret: all[0].args[1]}
 }
 
-// form starts the founders together, and then the other servers in turn.
+// form starts the founders together, and then the other servers in turn. It returns when the ring has settled.
 func (r *largeRing) form(founders int) {
 	began := time.Now()
 	for _, d := range r.servers[:founders] {
@@ -90,6 +90,23 @@ func (r *largeRing) form(founders int) {
 		r.awaitReady(d, began.Add(formWithin))
 	}
 	r.t.Logf("%d servers are ready after %v", len(r.servers), time.Since(began).Round(time.Second))
+	for err := r.settled(); err != nil; err = r.settled() {
+		if time.Since(began) > formWithin {
+			r.t.Fatalf("the ring has not settled within %v: %v", formWithin, err)
+		}
+		time.Sleep(time.Second)
+	}
+	r.t.Logf("the ring has settled after %v", time.Since(began).Round(time.Second))
+}
+
+// settled returns nil if all replicas are in sync.
+func (r *largeRing) settled() error {
+	for _, d := range r.servers {
+		if _, err := d.get("/readyz?settled"); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (r *largeRing) awaitReady(d *chordd, deadline time.Time) {
@@ -156,7 +173,7 @@ func (r *largeRing) burst() {
 	}
 	started := 0
 	for began := time.Now(); time.Since(began) < burstFor; time.Sleep(10 * time.Millisecond) {
-		for ; float64(started) < burstFactor*capacity*time.Since(began).Seconds(); started++ {
+		for ; float64(started) < burstFactor*capacity*min(time.Since(began), burstFor).Seconds(); started++ {
 			writers.Go(put)
 		}
 	}
@@ -219,14 +236,7 @@ func (r *largeRing) replaceServers() {
 		spare.start()
 		r.awaitReady(spare, time.Now().Add(formWithin))
 		// Until the replicas are in sync, the next death could cost a key range its quorum.
-		eventually(r.t, time.Minute, "in sync", func() error {
-			for _, d := range r.servers {
-				if _, err := d.get("/readyz?settled"); err != nil {
-					return err
-				}
-			}
-			return nil
-		})
+		eventually(r.t, time.Minute, "in sync", r.settled)
 	}
 	stop()
 	writer.Wait()
