@@ -6,7 +6,6 @@ import (
 	"math"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 )
 
@@ -21,7 +20,8 @@ type Matrix struct {
 	oneWay []time.Duration // from site i to site j at i*n+j
 	gaps   int             // values outside the diagonal that the file lacks
 
-	ambiguous bool // the first site may be a header of numeric names
+	ambiguous bool     // the first site may be a header of numeric names
+	partial   []string // sites that have only a row or only a column
 }
 
 // ReadMatrix reads a square matrix of round-trip times in milliseconds from the named file, with one row per sender.
@@ -29,7 +29,9 @@ type Matrix struct {
 // column. Cells are separated by white space, commas, semicolons or tabs. The matrix need not be symmetric. Values must
 // be between 0 and one hour. Errors include the file name and line.
 //
-// A cell that is empty, "-" or "N/A" is 0 on the diagonal. Elsewhere it gets the value of the opposite direction, or
+// Named rows may be in any order, and a site may have only a row or only a column.
+//
+// A cell that is empty, "-", "N/A", "nan" or -1 is 0 on the diagonal. Elsewhere it gets the value of the opposite direction, or
 // else of the fastest path through one other site. A 0 also gets the value of the opposite direction, if there is one.
 func ReadMatrix(name string) (*Matrix, error) { return readMatrix(name, "") }
 
@@ -69,12 +71,15 @@ func (t *table) matrix(unit string) (*Matrix, error) {
 	}
 	for i, row := range t.rows {
 		switch n := len(row.cells) - named; {
-		case named > 0 && i < m.n && n == m.n && !strings.EqualFold(row.cells[0], m.Sites[i]):
-			return nil, t.errorf(row, "the row is named %q, but the header has %q as site %d; the rows must be in the same order as the columns", row.cells[0], m.Sites[i], i+1)
 		case n != m.n:
 			return nil, t.errorf(row, "the row has %d values, but the first row has %d; values must be separated by %s", n, m.n, t.separatedBy())
-		case i == m.n:
+		case i == m.n && named == 0:
 			return nil, t.errorf(row, "the matrix must be square, but has more than %d rows of %d values", m.n, m.n)
+		}
+	}
+	if named > 0 {
+		if err := t.matchSites(m); err != nil {
+			return nil, err
 		}
 	}
 	if rows := len(t.rows); rows != m.n {

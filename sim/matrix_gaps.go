@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,7 +12,47 @@ import (
 const unmeasured time.Duration = -1
 
 func isGap(cell string) bool {
-	return slices.Contains([]string{"", "-", "na", "n/a"}, strings.ToLower(cell))
+	if rest, negative := strings.CutPrefix(cell, "-1"); negative {
+		return rest == "" || slices.Contains([]string{".", ","}, strings.TrimRight(rest, "0"))
+	}
+	return slices.Contains([]string{"", "-", "na", "n/a", "nan", "-nan"}, strings.ToLower(cell))
+}
+
+// maxMatchedSites bounds the square that matchSites builds, which can be far larger than its file.
+const maxMatchedSites = 5000
+
+// matchSites turns named rows of equal length into a square whose rows are in the order of its columns. Sites without a
+// column come last. The cells of missing rows and columns are gaps.
+func (t *table) matchSites(m *Matrix) error {
+	if slices.EqualFunc(t.rows, m.Sites, func(row tableRow, site string) bool { return strings.EqualFold(row.cells[0], site) }) {
+		return nil
+	}
+	first, columns := t.rows[0], m.n
+	rows := make([]tableRow, columns)
+	for _, row := range t.rows {
+		switch i := slices.IndexFunc(m.Sites, func(site string) bool { return strings.EqualFold(site, row.cells[0]) }); {
+		case len(rows) > maxMatchedSites:
+			return t.errorf(row, "the rows and columns differ, and exceed the limit of %d sites", maxMatchedSites)
+		case i < 0:
+			m.Sites, rows = append(m.Sites, row.cells[0]), append(rows, row)
+		case rows[i].cells != nil:
+			return t.errorf(row, "the site %q already has a row, on line %d", row.cells[0], rows[i].line)
+		default:
+			rows[i] = row
+		}
+	}
+	if m.n = len(rows); m.n == columns+len(t.rows) {
+		return t.errorf(first, "no row has the name of a column; the first row is named %q, and the first column %q", first.cells[0], m.Sites[0])
+	}
+	for i, row := range rows {
+		if i >= columns || row.cells == nil {
+			m.partial = append(m.partial, m.Sites[i])
+		}
+		rows[i] = tableRow{cmp.Or(row.line, first.line), make([]string, 1+m.n)}
+		copy(rows[i].cells, row.cells)
+	}
+	t.rows = rows
+	return nil
 }
 
 // isTabbedSquareWithGaps reports whether tabs divide the lines into a square with empty cells. Splitting at any white

@@ -68,8 +68,8 @@ func TestMatrixFormats(t *testing.T) {
 func TestMatrixErrors(t *testing.T) {
 	for _, test := range []struct{ text, want string }{
 		{"", " is empty"},
-		{"0 1\n1 NaN\n", ":2: value 2 must be between 0 and"},
-		{"0 1\n-1 0\n", ":2: value 1 must be between 0 and"},
+		{"0 1\n1 -1.5\n", ":2: value 2 must be between 0 and"},
+		{"0 1\n-10 0\n", ":2: value 1 must be between 0 and"},
 		{"0 +Inf\n1 0\n", ":1: value 2 must be between 0 and"},
 		{"0 1e999\n1 0\n", ":1: value 2 must be between 0 and"},
 		{"0 1\n1 x\n", `:2: value 2: "x" is not a number`},
@@ -80,8 +80,9 @@ func TestMatrixErrors(t *testing.T) {
 		{"from,a,b\na,0,\nb,,0\n", ":2: value 2 is missing in both directions"},
 		{",10,20\n,,30\n,,\n", ":1: the number of sites in this triangular matrix is ambiguous"},
 		{",,\n10,,\n20,30,\n", ":2: the number of sites in this triangular matrix is ambiguous"},
-		{"from,a,b\na,0,1\nc,1,0\n", `:3: the row is named "c", but the header has "b"`},
-		{"from,a,b\na,0,1\n", ":2: the matrix must be square, but has only 1 rows"},
+		{"from,a,b\nc,0,1\nd,1,0\n", ":2: no row has the name of a column"},
+		{"from,a,b\na,0,1\nA,1,0\n", `:3: the site "A" already has a row, on line 2`},
+		{"0 1\n" + strings.Repeat("1 ", 1<<20), ":2: the line is longer than the limit"},
 		{"from,a,b\na 0 1\n", ":2: the row has 0 values, but the first row has 2; values must be separated by commas"},
 		{"0 1\n1,0\n", ":2: the row has 2 values, but the first row has 1; values must be separated by commas"},
 		{"a;b\n0;1.234,5\n1;0\n", `:2: value 2: "1.234,5" may have thousands separators`},
@@ -150,6 +151,10 @@ func TestMatrixGaps(t *testing.T) {
 		"0,,\n10,0,\n50,20,0\n":                      50,
 		",a,b,c\na,,10,40\nb,,,20\nc,,,\n":           40,
 		"0,10,40\n0,0,20\n0,0,0\n":                   40,
+		"0 10 -1\n10 NaN 20\n-1.0 20 nan\n":          30,
+		"from,a,b,c\nc,50,20,\na,,10,40\nb,10,,20\n": 45,
+		"from,a,b\na,,10\nc,50,20\n":                 50,
+		"from,a,b,c\na,,10,40\n":                     40,
 		"- 10 N/A\n10 - 20\nN/A 20 -\n":              30,
 	} {
 		m, err := sim.ReadMatrix(writeFile(t, text))
@@ -190,6 +195,29 @@ func TestMatrixWarnings(t *testing.T) {
 		s.Network.Latency = sim.LatencySpec{Model: sim.LatencyMatrix, File: writeFile(t, test.text), Unit: test.unit}
 		if got := s.Warnings(); len(got) != min(1, len(test.want)) || !strings.Contains(strings.Join(got, ""), test.want) {
 			t.Errorf("%q in %q: got the warnings %q, want %q", test.text, test.unit, got, test.want)
+		}
+	}
+}
+
+func TestMatrixWarnsOfOneWaySites(t *testing.T) {
+	s := sim.DefaultScenario()
+	s.Network.Latency = sim.LatencySpec{Model: sim.LatencyMatrix, File: writeFile(t, "from,a,b\na,,10\nc,50,20\n")}
+	if got := strings.Join(s.Warnings(), "\n"); !strings.Contains(got, `only a row or only a column, such as ["b" "c"]`) {
+		t.Errorf("got the warnings %q", got)
+	}
+}
+
+func TestHugeFilesAreRefused(t *testing.T) {
+	name := writeFile(t, "")
+	if err := os.Truncate(name, 128<<20+1); err != nil {
+		t.Fatal(err)
+	}
+	_, matrix := sim.ReadMatrix(name)
+	_, trace := sim.ReadTrace(name)
+	_, scenario := sim.ReadScenario(name)
+	for _, err := range []error{matrix, trace, scenario} {
+		if err == nil || !strings.Contains(err.Error(), "larger than the limit") {
+			t.Errorf("got %v, want a refusal that names the limit", err)
 		}
 	}
 }

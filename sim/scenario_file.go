@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -39,7 +38,7 @@ func Shipped() []string {
 // scenario refers to, and makes their paths absolute so that the scenario can be saved in another directory. If the
 // content is invalid, the error is a *ScenarioError.
 func ReadScenario(name string) (Scenario, error) {
-	text, err := readFile(name)
+	text, err := readFile(name, yamlfile.MaxBytes)
 	var unreadable *plaintext.Error
 	if errors.As(err, &unreadable) {
 		return Scenario{}, &ScenarioError{File: name, Problems: []Problem{{Message: unreadable.Error()}}}
@@ -61,9 +60,13 @@ func ParseScenario(name string, text []byte) (Scenario, error) {
 	if !d.Has("nodes") && s.followsTraces() {
 		s.deriveNodes()
 	}
+	unread := make(map[string]bool)
+	for _, p := range d.Problems {
+		unread[p.Path] = true
+	}
 	for _, p := range append(s.problems(), s.outsideProblems()...) {
 		// What could not be read has its default, about which nothing is to be said.
-		if !slices.ContainsFunc(d.Problems, func(q yamlfile.Problem) bool { return q.Path == p.Path }) {
+		if !unread[p.Path] {
 			p.Line, p.Column = d.Locate(p.Path)
 			problems = append(problems, p)
 		}
@@ -121,7 +124,7 @@ func (s Scenario) fileProblems() []Problem {
 }
 
 // readFile reads the text of a file, however it was saved, or of one that comes with the program.
-func readFile(name string) ([]byte, error) {
+func readFile(name string, limit int64) ([]byte, error) {
 	if rest, ok := strings.CutPrefix(name, shippedPrefix); ok {
 		text, err := fs.ReadFile(shipped, "scenarios/"+rest)
 		if err != nil {
@@ -129,13 +132,9 @@ func readFile(name string) ([]byte, error) {
 		}
 		return text, nil
 	}
-	data, err := os.ReadFile(name)
-	if err != nil {
-		return nil, err
-	}
-	text, err := plaintext.Decode(data)
-	if err != nil {
+	text, err := plaintext.ReadFile(name, limit)
+	if unreadable := (*plaintext.Error)(nil); errors.As(err, &unreadable) {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	return text, nil
+	return text, err
 }

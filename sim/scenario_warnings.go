@@ -103,6 +103,9 @@ func (v *validator) matrixWarnings(l LatencySpec) {
 	if m.ambiguous {
 		v.bad("network.latency.file", "the first row was read as the values of one of %d sites; write 0.0 in its first cell to confirm that, or a word if the row has site names", m.n)
 	}
+	if n := len(m.partial); n > 0 { // a misspelled name looks the same
+		v.bad("network.latency.file", "%d of the sites have only a row or only a column, such as %q", n, m.partial[:min(n, 4)])
+	}
 	if m.gaps > 0 {
 		v.bad("network.latency.file", "%d of the values were missing or 0 in only one direction, and were taken from the opposite direction or from a path through another site", m.gaps)
 	}

@@ -9,6 +9,15 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+
+	"github.com/chordkv/chord/internal/input/yamlfile"
+)
+
+// Limits of traces and latency matrices. A table takes many times its size in memory, most of all if its cells are short.
+const (
+	maxTableBytes = 128 << 20
+	maxTableLines = 4_000_000
+	maxLineBytes  = 1 << 20
 )
 
 // table is a file of separated values as people and spreadsheets save them: empty lines, lines that begin with #,
@@ -36,12 +45,18 @@ var failedFormula = regexp.MustCompile(`^#(?:[\p{Lu}\d/]+[!?]|N/A|NV|N/D)(?:[;,\
 
 // readTable reads a file, or one that comes with the program. Errors name file and line.
 func readTable(name string) (*table, error) {
-	text, err := readFile(name)
+	text, err := readFile(name, maxTableBytes)
 	if err != nil {
 		return nil, err
 	}
-	lines := strings.Split(string(text), "\n")
+	lines := strings.SplitN(string(text), "\n", maxTableLines+1)
+	if len(lines) > maxTableLines && lines[maxTableLines] != "" {
+		return nil, fmt.Errorf("%s: the file exceeds the limit of %d lines", name, maxTableLines)
+	}
 	for i, line := range lines {
+		if len(line) > maxLineBytes {
+			return nil, fmt.Errorf("%s:%d: the line is longer than the limit of %d MiB", name, i+1, maxLineBytes>>20)
+		}
 		if line = strings.TrimSpace(line); strings.HasPrefix(line, "#") && !failedFormula.MatchString(line) {
 			lines[i] = ""
 		}
@@ -187,7 +202,7 @@ func (t *table) pick(names ...string) bool {
 
 // errorf is an error about a line.
 func (t *table) errorf(row tableRow, format string, args ...any) error {
-	return fmt.Errorf("%s:%d: %w", t.name, row.line, fmt.Errorf(format, args...))
+	return fmt.Errorf("%s:%d: %s", t.name, row.line, yamlfile.Clip(fmt.Errorf(format, args...).Error()))
 }
 
 // separatedBy names the separator.

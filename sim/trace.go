@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -84,10 +85,10 @@ func (t *table) event(row tableRow, width int, times numbers) (TraceEvent, error
 	if len(row.cells) != width {
 		return TraceEvent{}, fmt.Errorf("the row has %d fields, but must have 3 (time, node and event), separated by %s", len(row.cells), t.separatedBy())
 	}
-	at, node := row.cells[0], row.cells[1]
+	at, node := row.cells[0], nodeName(row.cells[1])
 	e := TraceEvent{Node: node, Kind: strings.ToLower(row.cells[2]), Line: row.line}
 	if width > 3 {
-		e.Replaces = row.cells[3]
+		e.Replaces = nodeName(row.cells[3])
 	}
 	var err error
 	if e.At, err = times.time(at); err != nil {
@@ -100,6 +101,16 @@ func (t *table) event(row tableRow, width int, times numbers) (TraceEvent, error
 		return TraceEvent{}, fmt.Errorf("the event must be %s, %s or %s, but is %q", TraceJoin, TraceLeave, TraceCrash, row.cells[2])
 	}
 	return e, nil
+}
+
+// wholeFloat matches a whole number that a tool has written as a float, as pandas does in a column with gaps.
+var wholeFloat = regexp.MustCompile(`^\d+\.0+$`)
+
+func nodeName(cell string) string {
+	if whole, _, found := strings.Cut(cell, "."); found && wholeFloat.MatchString(cell) {
+		return whole
+	}
+	return cell
 }
 
 // time reads seconds, or a duration with its unit.

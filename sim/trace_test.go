@@ -31,6 +31,7 @@ func TestTraceForms(t *testing.T) {
 		"German spreadsheet": "Churn in March;;\r\n;;\r\nTime;Node;Event\r\n1,5;3;Crash\r\n90;3;Join\r\n",
 		"tabs":               "time\tnode\tevent\n1.5\t3\tcrash\n1m30s\t3\tjoin\n",
 		"other columns":      "event,who,time,node\ncrash,Ann,1.5,3\njoin,Bob,90,3\n",
+		"pandas":             "time,node,event\n1.5,3.0,crash\n90.0,3.00,join\n",
 		"quoted":             "\"time\",\"node\",\"event\"\n\"1,5\",\"3\",\"crash\"\n\"90\",\"3\",\"join\"\n",
 		"UTF-16":             string([]byte{0xff, 0xfe}) + strings.Join(strings.Split("1.5,3,crash\n90,3,join\n", ""), "\x00") + "\x00",
 	} {

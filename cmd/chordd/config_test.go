@@ -318,3 +318,14 @@ func TestHelpIsShort(t *testing.T) {
 		}
 	})
 }
+
+func TestConfigFileLimits(t *testing.T) {
+	if _, problems := parseFile([]byte("join: "+strings.Repeat("[", 1000)), nil); len(problems) != 1 || !strings.Contains(problems[0].message, "nested deeper") {
+		t.Errorf("got %+v, want the limit of nesting", problems)
+	}
+	text := []byte("{" + strings.Repeat("a: 1, ", 900) + "}")
+	err := &configError{fileErrors("chord.yaml", text, slices.Repeat([]fileProblem{{1, 3000, "wrong"}}, 900))}
+	if got := err.Error(); !strings.HasPrefix(got, "900 problems") || len(got) > 10_000 {
+		t.Errorf("got %d bytes, want a short error that counts all problems: %.300s", len(got), got)
+	}
+}

@@ -1,15 +1,14 @@
 package main
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"strings"
 
-	"github.com/goccy/go-yaml"
 	"github.com/goccy/go-yaml/ast"
-	"github.com/goccy/go-yaml/parser"
 	"github.com/goccy/go-yaml/token"
+
+	"github.com/chordkv/chord/internal/input/yamlfile"
 )
 
 // fileEntry is one setting in a configuration file and where its value stands.
@@ -29,31 +28,24 @@ func problemAt(t *token.Token, format string, args ...any) fileProblem {
 	return fileProblem{t.Position.Line, t.Position.Column, fmt.Sprintf(format, args...)}
 }
 
-// in formats the problem as compilers do, with an excerpt of the text.
-func (p fileProblem) in(path string, text []byte) error {
-	var b strings.Builder
-	fmt.Fprintf(&b, "%s:%d:%d: %s", path, p.line, p.column, p.message)
-	lines := bytes.Split(text, []byte("\n"))
-	if p.line <= len(lines) && bytes.Contains(lines[p.line-1], []byte("\u00a0")) {
-		b.WriteString("; this line contains a no-break space (U+00A0), which YAML does not treat as a space")
+// fileErrors formats the problems of a file as compilers do, with excerpts of the text.
+func fileErrors(path string, text []byte, problems []fileProblem) (errs []error) {
+	lines := strings.Split(string(text), "\n")
+	for _, p := range problems {
+		if p.line <= len(lines) && strings.Contains(lines[p.line-1], "\u00a0") {
+			p.message += "; this line contains a no-break space (U+00A0), which YAML does not treat as a space"
+		}
+		errs = append(errs, &yamlfile.Error{File: path, Text: text, Problems: []yamlfile.Problem{{Message: p.message, Line: p.line, Column: p.column}}})
 	}
-	for n := max(1, p.line-2); n <= min(p.line, len(lines)); n++ {
-		fmt.Fprintf(&b, "\n%6d | %s", n, lines[n-1])
-	}
-	fmt.Fprintf(&b, "\n       | %s^", strings.Repeat(" ", max(0, p.column-1)))
-	return errors.New(b.String())
+	return errs
 }
 
 // parseFile reads a YAML mapping of setting names to scalars or lists of scalars. It returns what it understood and all
 // that is wrong: syntax, unknown keys, anything nested.
 func parseFile(text []byte, known []string) (entries []fileEntry, problems []fileProblem) {
-	file, err := parser.ParseBytes(text, 0)
-	if err != nil {
-		var at yaml.Error
-		if errors.As(err, &at) && at.GetToken() != nil {
-			return nil, []fileProblem{problemAt(at.GetToken(), "%s", at.GetMessage())}
-		}
-		return nil, []fileProblem{{1, 1, err.Error()}}
+	file, wrong := yamlfile.Parse(text)
+	if wrong != nil {
+		return nil, []fileProblem{{wrong.Line, wrong.Column, wrong.Message}}
 	}
 	var bodies []ast.Node
 	for _, doc := range file.Docs {

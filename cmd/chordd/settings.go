@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"net"
-	"os"
 	"slices"
 	"strings"
 
@@ -17,6 +16,7 @@ import (
 	"github.com/chordkv/chord/internal/host/datadir"
 	"github.com/chordkv/chord/internal/input/plaintext"
 	"github.com/chordkv/chord/internal/input/typed"
+	"github.com/chordkv/chord/internal/input/yamlfile"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/access"
@@ -148,13 +148,12 @@ func (s *settings) loadEnvironment(environ []string) (problems []error) {
 }
 
 // loadFile takes the settings of the file.
-func (s *settings) loadFile() (problems []error) {
-	text, err := os.ReadFile(s.file)
-	if err != nil {
-		return []error{fmt.Errorf("configuration file (%s): %w", s.origin(flagConfig), err)}
-	}
-	if text, err = plaintext.Decode(text); err != nil {
+func (s *settings) loadFile() []error {
+	text, err := plaintext.ReadFile(s.file, yamlfile.MaxBytes)
+	if unreadable := (*plaintext.Error)(nil); errors.As(err, &unreadable) {
 		return []error{fmt.Errorf("%s: %w", s.file, err)}
+	} else if err != nil {
+		return []error{fmt.Errorf("configuration file (%s): %w", s.origin(flagConfig), err)}
 	}
 	entries, wrong := parseFile(text, s.names())
 	for _, e := range entries {
@@ -166,10 +165,7 @@ func (s *settings) loadFile() (problems []error) {
 		}
 	}
 	slices.SortStableFunc(wrong, func(a, b fileProblem) int { return a.line - b.line })
-	for _, w := range wrong {
-		problems = append(problems, w.in(s.file, text))
-	}
-	return problems
+	return fileErrors(s.file, text, wrong)
 }
 
 // isUnset reports whether a file has an empty text where that is the default, as "chordd config -o yaml" writes it.
@@ -381,6 +377,9 @@ type configError struct{ problems []error }
 func (e *configError) Error() string {
 	if len(e.problems) == 1 {
 		return "configuration: " + e.problems[0].Error()
+	}
+	if n := yamlfile.MostProblems; len(e.problems) > n {
+		return fmt.Sprintf("%d problems in the configuration, starting with:\n%v", len(e.problems), errors.Join(e.problems[:n]...))
 	}
 	return fmt.Sprintf("%d problems in the configuration:\n%v", len(e.problems), errors.Join(e.problems...))
 }

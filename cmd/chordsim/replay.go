@@ -6,13 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
 
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/input/plaintext"
+	"github.com/chordkv/chord/internal/input/yamlfile"
 	"github.com/chordkv/chord/sim"
 )
 
@@ -93,15 +93,11 @@ func (a *app) replay(ctx context.Context, file string, wire float64, search bool
 
 // readText reads a file that somebody has written, however it was saved.
 func readText(file string) ([]byte, error) {
-	data, err := os.ReadFile(file)
-	if err != nil {
-		return nil, err
-	}
-	text, err := plaintext.Decode(data)
-	if err != nil {
+	text, err := plaintext.ReadFile(file, yamlfile.MaxBytes)
+	if unreadable := (*plaintext.Error)(nil); errors.As(err, &unreadable) {
 		return nil, cli.Usagef("%s: %v", file, err)
 	}
-	return text, nil
+	return text, err
 }
 
 // isDrill tells a script from a scenario by its first word.

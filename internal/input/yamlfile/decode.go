@@ -3,15 +3,12 @@ package yamlfile
 import (
 	"bytes"
 	"cmp"
-	"errors"
 	"fmt"
 	"reflect"
 	"slices"
 	"strings"
 
-	"github.com/goccy/go-yaml"
 	"github.com/goccy/go-yaml/ast"
-	"github.com/goccy/go-yaml/parser"
 	"github.com/goccy/go-yaml/token"
 
 	"github.com/chordkv/chord/internal/input/typed"
@@ -55,9 +52,26 @@ type decoder struct {
 	Format
 	Result
 	anchors map[string]ast.Node
+	alias   *token.Token // the outermost alias that is being decoded
+	aliased int          // values and problems within aliases so far
+}
+
+// overdrawn counts a value or problem, and reports whether aliases have produced too many. Each level of aliases can
+// double their number.
+func (d *decoder) overdrawn() bool {
+	if d.alias == nil {
+		return false
+	}
+	if d.aliased++; d.aliased == maxAliased+1 {
+		d.Problems = []Problem{*problemAt(d.alias, "the aliases expand beyond the limit of %d values", maxAliased)}
+	}
+	return d.aliased > maxAliased
 }
 
 func (d *decoder) problem(path string, at *token.Token, format string, args ...any) {
+	if d.overdrawn() {
+		return
+	}
 	line, column := positionOf(at)
 	d.Problems = append(d.Problems, Problem{path, fmt.Sprintf(format, args...), line, column})
 }
@@ -79,15 +93,11 @@ func (d *decoder) parse(text []byte) ast.Node {
 		d.problem("", nil, "the file begins with a Markdown code fence; remove the lines with ```")
 		return nil
 	}
-	file, err := parser.ParseBytes(text, 0)
-	var at yaml.Error
-	if errors.As(err, &at) && at.GetToken() != nil {
-		lines := strings.Split(string(text), "\n")
-		line, _ := positionOf(at.GetToken())
-		d.problem("", at.GetToken(), "%s", explainSyntax(at.GetMessage(), lines[min(line, len(lines))-1]))
-		return nil
-	} else if err != nil {
-		d.problem("", nil, "%v", err)
+	file, wrong := Parse(text)
+	if wrong != nil {
+		lines := strings.SplitN(string(text), "\n", wrong.Line+1)
+		wrong.Message = explainSyntax(wrong.Message, lines[min(wrong.Line, len(lines))-1])
+		d.Problems = append(d.Problems, *wrong)
 		return nil
 	}
 	var bodies []ast.Node
@@ -121,6 +131,9 @@ func explainSyntax(message, line string) string {
 
 // decode fills v, which is the field with the given path and name, or an element of it.
 func (d *decoder) decode(n ast.Node, v reflect.Value, path, name string) {
+	if d.overdrawn() {
+		return
+	}
 	switch n := n.(type) {
 	case *ast.AnchorNode:
 		d.decode(n.Value, v, path, name)
@@ -165,9 +178,11 @@ func (d *decoder) decodeAlias(n *ast.AliasNode, v reflect.Value, path, name stri
 		d.problem(path, n.GetToken(), "no earlier value has the anchor &%s", anchor)
 		return
 	}
+	outer := d.alias
+	d.alias = cmp.Or(outer, n.GetToken())
 	delete(d.anchors, anchor)
 	d.decode(value, v, path, name)
-	d.anchors[anchor] = value
+	d.alias, d.anchors[anchor] = outer, value
 }
 
 func (d *decoder) decodeScalar(n ast.Node, v reflect.Value, path, name string) {

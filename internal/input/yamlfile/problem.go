@@ -1,7 +1,6 @@
 package yamlfile
 
 import (
-	"bytes"
 	"fmt"
 	"strings"
 )
@@ -21,17 +20,45 @@ type Error struct {
 	Problems []Problem
 }
 
-// Error formats each problem like a compiler error: file:line:column, the message, and an excerpt of the file.
+// How much an error shows. A generated file may have thousands of problems on one line.
+const (
+	MostProblems = 20
+	excerptWidth = 160
+	longestText  = 1600 // enough for a list of all valid fields
+)
+
+// Clip shortens a message that quotes a very long value. It keeps both ends, which say where and what the problem is.
+func Clip(message string) string {
+	if len(message) <= longestText {
+		return message
+	}
+	return strings.ToValidUTF8(message[:longestText/8]+" ... "+message[len(message)-longestText/8:], "")
+}
+
+// excerpt returns the part of a line that begins at the given character.
+func excerpt(line string, from int) string {
+	runes := []rune(strings.TrimRight(line, "\r"))
+	end := min(from+excerptWidth, len(runes))
+	return string(runes[min(from, end):end])
+}
+
+// Error formats the first problems like compiler errors: file:line:column, the message, and an excerpt of the file.
 func (e *Error) Error() string {
 	var b strings.Builder
+	lines := strings.Split(string(e.Text), "\n")
 	for i, p := range e.Problems {
 		if i > 0 {
 			b.WriteByte('\n')
+		}
+		if i == MostProblems {
+			fmt.Fprintf(&b, "and %d more", len(e.Problems)-i)
+			break
 		}
 		message := p.Message
 		if p.Path != "" {
 			message = p.Path + ": " + message
 		}
+		message = Clip(message)
 		if p.Line == 0 {
 			if e.File != "" {
 				message = e.File + ": " + message
@@ -40,11 +67,14 @@ func (e *Error) Error() string {
 			continue
 		}
 		fmt.Fprintf(&b, "%s:%d:%d: %s", e.File, p.Line, p.Column, message)
-		lines := bytes.Split(e.Text, []byte("\n"))
-		for n := max(1, p.Line-2); n <= min(p.Line, len(lines)); n++ {
-			fmt.Fprintf(&b, "\n%6d | %s", n, bytes.TrimRight(lines[n-1], "\r"))
+		from := 0
+		if p.Column > excerptWidth {
+			from = p.Column - excerptWidth/2
 		}
-		fmt.Fprintf(&b, "\n       | %s^", strings.Repeat(" ", max(0, p.Column-1)))
+		for n := max(1, p.Line-2); n <= min(p.Line, len(lines)); n++ {
+			fmt.Fprintf(&b, "\n%6d | %s", n, excerpt(lines[n-1], from))
+		}
+		fmt.Fprintf(&b, "\n       | %s^", strings.Repeat(" ", max(0, p.Column-1-from)))
 	}
 	return b.String()
 }
