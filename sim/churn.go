@@ -10,6 +10,7 @@ import (
 func (r *runner) startChurn() {
 	for i, c := range r.s.Churn {
 		d := &driver{r: r, c: c, number: i, until: until(c.Until, r.s.Duration), rand: NewRand(r.s.Seed, "churn", i)}
+		r.addStorm(c)
 		switch c.Kind {
 		case ChurnSessions:
 			d.startSessions()

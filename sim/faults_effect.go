@@ -7,6 +7,8 @@ import (
 
 // faultEffects counts what one entry of Scenario.Faults does.
 type faultEffects struct {
+	r           *runner
+	fault       Fault
 	occurrences *Effect
 	servers     *Effect // nil unless an occurrence can affect only some of its servers
 	emptied     *Effect // nil unless disks are to be emptied
@@ -17,7 +19,7 @@ func (r *runner) newFaultEffects(i int, f Fault) *faultEffects {
 	if f.kind().needsData && !r.s.hasData() {
 		reason = "the servers store no keys"
 	}
-	e := &faultEffects{occurrences: r.newEffect("faults", i, f.Kind, reason)}
+	e := &faultEffects{r: r, fault: f, occurrences: r.newEffect("faults", i, f.Kind, reason)}
 	if f.Every > 0 {
 		e.occurrences.expect(float64(until(f.Until, r.s.Duration)-f.At)/float64(f.Every), 1)
 	}
@@ -36,11 +38,12 @@ func (e *faultEffects) occur(servers int) (hit func()) {
 	if e.servers != nil {
 		e.servers.due(servers)
 	}
-	first := true
+	first, began := true, e.r.w.Now()
 	return func() {
 		if first {
 			first = false
 			e.occurrences.realize()
+			e.r.addFaultEpisode(e.fault, began)
 		}
 		if e.servers != nil {
 			e.servers.realize()

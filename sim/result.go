@@ -27,6 +27,8 @@ type Result struct {
 	Effects  []Effect      // what each churn, fault and workload entry did; empty if the run ended before Scenario.Duration
 	Traffic  []Traffic     // by host number
 	Classes  []ClassTotals // in the order of Scenario.Classes
+	Episodes []Episode     // the faults that took effect, and the periods of churn
+	Grace    time.Duration // the longest node.Process.Grace at the end of Scenario.Duration; 0 if no keys are stored
 
 	Violation *Violation // the failed check, which Run also returns as its error
 }

@@ -64,6 +64,9 @@ type runner struct {
 	clients []*client
 	effects []*Effect
 
+	episodes []Episode
+	grace    time.Duration // see Result.Grace
+
 	replaced  map[string]string // for Observer.Member: the server that each server has replaced, by Host.serverName
 	frontends map[int]*frontend // by host number
 	commands  *commands         // nil if the workload has no Redis commands
@@ -195,7 +198,7 @@ func (r *runner) run(ctx context.Context) error {
 		return err
 	}
 	r.meter.stop(r.w)
-	r.ring = r.ringState()
+	r.ring, r.grace = r.ringState(), r.longestGrace()
 	if r.s.Heal == 0 { // settle undoes the faults, which would hide an outage
 		r.keys = r.keyState()
 	}
@@ -213,6 +216,17 @@ func (r *runner) run(ctx context.Context) error {
 	}
 	r.commands.audit()
 	return r.w.err
+}
+
+func (r *runner) longestGrace() (longest time.Duration) {
+	if r.s.hasData() {
+		for _, number := range r.members {
+			if p := r.w.Host(number).Process(); p != nil {
+				longest = max(longest, p.Grace())
+			}
+		}
+	}
+	return longest
 }
 
 // begin makes the hosts of the start and sets everything going.
@@ -377,6 +391,7 @@ func (r *runner) result() *Result {
 	res := &Result{
 		Scenario: r.s, Rows: r.meter.rows, Totals: r.meter.totals, Stats: r.w.Stats(), End: r.w.Now(), Healed: r.meter.healed, Checksum: r.w.Checksum(),
 		Ring: r.ring, Keys: r.keys, Peers: r.peers, Revived: r.revived, Traffic: r.meter.traffic, Classes: r.meter.classTotals(),
+		Episodes: r.episodes, Grace: r.grace,
 	}
 	res.Totals.Unavailable, res.Totals.Inspections = r.samples.unavailable/float64(max(1, r.samples.withKeys)), r.samples.withKeys
 	if r.calm {
@@ -421,6 +436,9 @@ func (r *runner) event(kind string, number int, note string) {
 	}
 	if kind != "join" && kind != "restart" && kind != "group" {
 		r.disturbed()
+	}
+	if kind == "group" || kind == "night" {
+		r.addEpisode(kind, r.w.Now(), r.w.Now())
 	}
 	if r.observer.Event != nil {
 		r.observer.Event(Event{r.w.Now(), kind, number, note})

@@ -8,8 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -39,6 +39,7 @@ func (f *resultFlags) add(cmd *cobra.Command, what string) {
 // dir returns the directory for results of this name. Where they depend on more than that, because something is set
 // otherwise than usual, a hash of the settings tells them apart.
 func (f *resultFlags) dir(name string, m experiment.Meta, usual bool) string {
+	name = pathElement(name)
 	switch {
 	case f.out != "":
 		return f.out
@@ -52,6 +53,12 @@ func (f *resultFlags) dir(name string, m experiment.Meta, usual bool) string {
 	hash := sha256.Sum256(text)
 	return filepath.Join(defaultOut, name+"-"+hex.EncodeToString(hash[:3]))
 }
+
+var notInPathElement = regexp.MustCompile(`[/\\:[:cntrl:]]`)
+
+// pathElement replaces the characters with which a scenario's name could lead into another directory. Callers add a
+// prefix or suffix, so the result is never "..".
+func pathElement(name string) string { return notInPathElement.ReplaceAllString(name, "-") }
 
 // notResult are the flags on which results do not depend: they are left out of the command that makes them again.
 var notResult = []string{
@@ -149,7 +156,7 @@ func (a *app) printWarnings(r *experiment.Report) {
 		fmt.Fprintf(a.ErrPage(), "Warning: the events differ from the scenario: %s%s.\n", r.Gaps[0], more)
 	}
 	for _, note := range r.Notes {
-		if strings.HasPrefix(note, "Warning: ") {
+		if isWarning(note) {
 			fmt.Fprintln(a.ErrPage(), note)
 		}
 	}

@@ -68,7 +68,7 @@ func newRun(a *app) *cobra.Command {
 	f.scenario.add(cmd, "override a scenario field, as `PATH=VALUE`, e.g. network.loss=0.01 or churn[0].joins=2; repeatable")
 	fl.BoolVar(&f.wire, "wire", false, "encode and decode every message as protobuf, and also report the encoded size")
 	fl.BoolVar(&f.record, "record", false, "also write replay.html, which plays the run in a browser")
-	fl.BoolVar(&f.raw, "raw", false, "also write every operation, every membership event and each server's traffic as CSV")
+	fl.BoolVar(&f.raw, "raw", false, "also write every operation, every membership event, and each server's traffic and positions as CSV")
 	fl.BoolVar(&f.real, "real", false, "also play the run on real chordd processes, and compare the results")
 	fl.BoolVar(&f.tls, "tls", false, "with --real, encrypt the real ring")
 	f.results.add(cmd, defaultOut+"/NAME-SEED")

@@ -220,7 +220,7 @@ func writeSeed(dir string, s sim.Scenario, suffix string) (string, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return "", err
 	}
-	path := filepath.Join(dir, fmt.Sprintf("%s-seed-%d%s.yaml", s.Name, s.Seed, suffix))
+	path := filepath.Join(dir, fmt.Sprintf("%s-seed-%d%s.yaml", pathElement(s.Name), s.Seed, suffix))
 	return path, outfile.WriteFile(path, s.YAML())
 }
 

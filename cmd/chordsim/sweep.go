@@ -18,7 +18,7 @@ shows the means over the seeds with 95% confidence intervals. The first --set wi
 the plots, and the other fields select the curves.
 
 Finished runs are saved. To resume after an interruption, run the same command again. If you widen the --seeds
-range, only the new seeds are run.
+range of a sweep without --shard, only the new seeds are run.
 
 To split a sweep across N machines, run it with --shard I/N on each machine, then combine the results with "chordsim
 merge". Each shard writes to its own subdirectory of --out.
@@ -31,6 +31,7 @@ type sweepFlags struct {
 	scenario scenarioFlags
 	seeds    string
 	shard    string
+	raw      bool
 }
 
 func newSweep(a *app) *cobra.Command {
@@ -56,6 +57,7 @@ func newSweep(a *app) *cobra.Command {
 	fl.SortFlags = false
 	fl.StringVar(&f.seeds, "seeds", "1..3", "seeds to run for each combination, as `FIRST..LAST`")
 	fl.StringVar(&f.shard, "shard", "", "run only shard `I/N` of the sweep, with I from 0 to N-1")
+	fl.BoolVar(&f.raw, "raw", false, "also write the files of \"run --raw\" for each run; raw.csv lists their directories")
 	f.scenario.add(cmd, "a scenario field and the values to try, as `PATH=A,B,...`; repeat the flag to vary several fields")
 	f.results.add(cmd, defaultOut+"/sweep-NAME")
 	return cmd
@@ -121,7 +123,7 @@ func (f *sweepFlags) earlier(name string) (dirs []string) {
 		return nil // there is none
 	}
 	for _, e := range entries {
-		if strings.HasPrefix(e.Name(), "sweep-"+name) {
+		if strings.HasPrefix(e.Name(), "sweep-"+pathElement(name)) {
 			dirs = append(dirs, filepath.Join(defaultOut, e.Name()))
 		}
 	}
@@ -152,7 +154,8 @@ func (f *sweepFlags) plan(cmd *cobra.Command, args []string) (s experiment.Sweep
 	if s.First, s.Last, err = experiment.ParseSeeds(f.seeds); err != nil {
 		return s, false, cli.Usagef("--seeds %v", err)
 	}
-	return s, !changed && len(s.Axes) == 0, s.Validate()
+	s.Raw = f.raw
+	return s, !changed && !f.raw && len(s.Axes) == 0, s.Validate()
 }
 
 // showShard says what to do with a shard.

@@ -128,16 +128,25 @@ func (a *app) printReport(r *experiment.Report) {
 	if r.Headline != "" {
 		a.Printf("%s\n", wrap(r.Headline, width))
 	}
+	for _, n := range r.Notes {
+		if isWarning(n) {
+			a.Printf("\n%s\n", wrap(n, width))
+		}
+	}
 	for _, t := range r.Tables {
 		if !t.FileOnly && len(t.Brief().Rows) > 0 {
 			a.printTable(t.Brief())
 		}
 	}
 	for _, n := range r.Notes {
-		a.Printf("\n%s\n", wrap(n, width))
+		if !isWarning(n) {
+			a.Printf("\n%s\n", wrap(n, width))
+		}
 	}
 	a.Printf("\n%s\n", wrap(r.Summary, width))
 }
+
+func isWarning(note string) bool { return strings.HasPrefix(note, "Warning: ") }
 
 // wrap breaks text into lines of at most width columns, between words.
 func wrap(text string, width int) string {

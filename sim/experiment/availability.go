@@ -131,19 +131,19 @@ func addAvailabilityTable(r *Report) *Table {
 
 func addAvailabilityRow(t *Table, name string, s storage, runs []storagePoint, theory Estimate) {
 	static := 100 * math.Pow(float64(s.Down)/float64(s.Up+s.Down), float64(s.Replicas))
-	hidden := across(runs, storagePoint.hidden)
+	hidden := shareAcross(runs, 100, storagePoint.hidden)
 	cells := []any{
 		name, s.Down, s.Replicas, meanCell(runs, func(pt storagePoint) float64 { return 100 * pt.Absent }),
 		meanCell(runs, func(pt storagePoint) float64 { return s.restored(pt).Minutes() }), hidden.cell(), theory.cell(), static,
 	}
 	for level := range runs[0].Reads {
 		cells = append(cells, total(runs, func(pt storagePoint) int { return pt.Reads[level].sum() }),
-			meanCell(runs, func(pt storagePoint) float64 { return pt.Reads[level].share(pt.Reads[level].Missed) }),
-			meanCell(runs, func(pt storagePoint) float64 { return pt.Reads[level].share(pt.Reads[level].Failed) }))
+			shareAcross(runs, 100, func(pt storagePoint) float64 { return pt.Reads[level].share(pt.Reads[level].Missed) }).cell(),
+			shareAcross(runs, 100, func(pt storagePoint) float64 { return pt.Reads[level].share(pt.Reads[level].Failed) }).cell())
 	}
 	keys, acked := s.Keys*len(runs), total(runs, func(pt storagePoint) int { return pt.Acked })
 	lost := total(runs, func(pt storagePoint) int { return pt.Lost })
 	t.Add(append(cells, lost,
 		Demand(lost == 0 && acked == keys && hidden.Mean < static, "%d of %d keys lost, %.4f%% with no live replica, %.4f%% without repair", lost, keys, hidden.Mean, static),
-		meanCell(runs, func(pt storagePoint) float64 { return pt.Reads[1].share(pt.Reads[1].Missed + pt.Reads[1].Failed) }))...)
+		shareAcross(runs, 100, func(pt storagePoint) float64 { return pt.Reads[1].share(pt.Reads[1].Missed + pt.Reads[1].Failed) }).cell())...)
 }

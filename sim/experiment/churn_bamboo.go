@@ -88,7 +88,7 @@ func reportChurnBamboo(r *Report, medians []time.Duration, runs [][]churnPoint) 
 		if len(runs[i]) == 0 {
 			continue
 		}
-		ok := across(runs[i], func(pt churnPoint) float64 { return 100 * float64(pt.Right) / float64(pt.lookups()) })
+		ok := shareAcross(runs[i], 100, func(pt churnPoint) float64 { return 100 * float64(pt.Right) / float64(pt.lookups()) })
 		average := milliseconds(runs[i], func(pt churnPoint) time.Duration { return pt.Mean })
 		median := milliseconds(runs[i], func(pt churnPoint) time.Duration { return pt.P50 })
 		high := milliseconds(runs[i], func(pt churnPoint) time.Duration { return pt.P99 })

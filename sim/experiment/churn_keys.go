@@ -131,9 +131,9 @@ func reportChurnKeys(r *Report, scenarios []sim.Scenario, byScenario [][]keysPoi
 		if len(runs) == 0 {
 			continue
 		}
-		succeeded := across(runs, func(pt keysPoint) float64 { return 100 * pt.Succeeded })
-		unavailable := across(runs, func(pt keysPoint) float64 { return 100 * pt.Unavailable })
-		lost := across(runs, func(pt keysPoint) float64 { return 100 * pt.Lost })
+		succeeded := shareAcross(runs, 100, func(pt keysPoint) float64 { return 100 * pt.Succeeded })
+		unavailable := shareAcross(runs, 100, func(pt keysPoint) float64 { return 100 * pt.Unavailable })
+		lost := shareAcross(runs, 100, func(pt keysPoint) float64 { return 100 * pt.Lost })
 		var verdict any
 		if s.Node.PeerToPeer {
 			verdict = Demand(unavailable.Mean == 0, "%.2f%% unavailable", unavailable.Mean)

@@ -165,7 +165,7 @@ func reportChurnP2PSim(r *Report, settings []p2psimSetting, runs [][]churnPoint)
 		spent := across(runs[i], func(pt churnPoint) float64 { return pt.Gossip })
 		all := across(runs[i], func(pt churnPoint) float64 { return pt.Bytes + pt.Gossip })
 		median := milliseconds(runs[i], func(pt churnPoint) time.Duration { return pt.P50 })
-		failures := across(runs[i], func(pt churnPoint) float64 { return pt.bad() / 1e4 })
+		failures := shareAcross(runs[i], 1, func(pt churnPoint) float64 { return pt.bad() / 1e4 })
 		if all.Mean <= infocomBytes && !(best <= median.Mean) {
 			best, failed = median.Mean, failures.Mean
 		}

@@ -73,8 +73,8 @@ func reportChurnSIGCOMM(r *Report, rates []float64, runs [][]churnPoint) {
 		if len(runs[i]) == 0 {
 			continue
 		}
-		failures := across(runs[i], func(pt churnPoint) float64 { return pt.bad() / 1e4 })
-		met := across(runs[i], func(pt churnPoint) float64 { return 1 - pt.Timeouts.Share(0) })
+		failures := shareAcross(runs[i], 1, func(pt churnPoint) float64 { return pt.bad() / 1e4 })
+		met := shareAcross(runs[i], 1, func(pt churnPoint) float64 { return 1 - pt.Timeouts.Share(0) })
 		row := []any{
 			rate, total(runs[i], churnPoint.lookups),
 			total(runs[i], func(pt churnPoint) int { return pt.Wrong }), total(runs[i], func(pt churnPoint) int { return pt.Failed }),

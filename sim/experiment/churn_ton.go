@@ -102,7 +102,7 @@ func reportChurnToN(r *Report, rates []float64, runs [][]churnPoint) {
 			continue
 		}
 		path, silent := pooled(runs[i], hopsOf), pooled(runs[i], timeoutsOf)
-		failures := across(runs[i], churnPoint.bad)
+		failures := shareAcross(runs[i], 1e4, churnPoint.bad)
 		hops := across(runs[i], func(pt churnPoint) float64 { return pt.Hops.Mean() })
 		late := across(runs[i], func(pt churnPoint) float64 { return pt.Timeouts.Mean() })
 		row := []any{

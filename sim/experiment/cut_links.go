@@ -133,8 +133,8 @@ func reportCutLinks(r *Report, shares []float64, points []*cutPoint) {
 				verdict = Demand(incorrect == 0, "%d of %d incorrect", incorrect, total)
 			}
 			t.Add(proto.name, 100*share, total, 100*float64(pt.Wrong)/float64(total), 100*float64(pt.Failed)/float64(total), p50, p99, verdict,
-				across(pt.Incorrect, func(x float64) float64 { return 100 * x }))
-			misses.addMean(proto.name, Curve, share, EstimateOf(pt.Incorrect))
+				shareAcross(pt.Incorrect, 100, func(x float64) float64 { return 100 * x }))
+			misses.addMean(proto.name, Curve, share, shareOf(pt.Incorrect, 1))
 		}
 	}
 }

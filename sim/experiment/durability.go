@@ -183,7 +183,7 @@ func addDurabilityRow(t *Table, name string, s storage, runs []durabilityPoint) 
 		hidden, lost = hidden+100*f.Hidden/float64(len(runs)), lost+f.Lost*float64(pt.Acked)
 	}
 	t.Add(name, s.Replicas, sum.Departures, sum.Permanent, sum.Acked, s.restored(sum).Minutes(),
-		meanCell(runs, durabilityPoint.hidden), hidden, sum.Lost, lost, s.load()/float64(s.Replicas),
+		shareAcross(runs, 100, durabilityPoint.hidden).cell(), hidden, sum.Lost, lost, s.load()/float64(s.Replicas),
 		Demand(sum.Unexplained == 0 && sum.Acked == s.Keys*len(runs), "%d of %d keys written, %d lost without cause", sum.Acked, s.Keys*len(runs), sum.Unexplained))
 }
 

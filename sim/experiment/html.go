@@ -5,6 +5,7 @@ import (
 	_ "embed"
 	"fmt"
 	"html/template"
+	"math"
 	"strings"
 )
 
@@ -122,6 +123,9 @@ func pageTableOf(t *Table) pageTable {
 				cells[i] = verdictCell(v)
 			case Estimate:
 				cells[i].Hint = fmt.Sprintf("mean of %d runs with its 95%% confidence interval", v.N)
+				if math.IsNaN(v.Half) {
+					cells[i].Hint = fmt.Sprintf("mean of %d runs, which are too few for a confidence interval", v.N)
+				}
 			}
 		}
 		out.Rows = append(out.Rows, cells)

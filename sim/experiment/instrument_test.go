@@ -290,7 +290,7 @@ workload: [{op: lookup, rate: 5}]`, file))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if len(r.Gaps) != int(last) || !strings.Contains(r.Headline, "faults[0]") || len(r.Notes) != 1 {
+		if len(r.Gaps) != int(last) || !strings.Contains(r.Headline, "faults[0]") || strings.Count(strings.Join(r.Notes, ""), "Warning: ") != 1 {
 			t.Errorf("got %q, %q and %q, want a gap in each run and one warning", r.Headline, r.Gaps, r.Notes)
 		}
 		return read(t, dir, "runs.csv")

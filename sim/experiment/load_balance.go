@@ -121,11 +121,15 @@ func finished[T any](points []*T) (done []T) {
 
 // across estimates a figure over independent runs.
 func across[T any](runs []T, figure func(T) float64) Estimate {
+	return EstimateOf(valuesOf(runs, figure))
+}
+
+func valuesOf[T any](runs []T, figure func(T) float64) []float64 {
 	values := make([]float64, len(runs))
 	for i, run := range runs {
 		values[i] = figure(run)
 	}
-	return EstimateOf(values)
+	return values
 }
 
 func measureLoad(ctx context.Context, p Params, seed uint64) (loadPoint, error) {

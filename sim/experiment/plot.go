@@ -128,6 +128,12 @@ func (f *Figure) draw(c draw.Canvas, title string) error {
 			a.axis.Tick.Marker = givenTicks{a.of.Ticks, a.of.Log || a.of.Log2, c.Size().X < figureWidth*3/4}
 		}
 	}
+	if f.episodes != nil {
+		marks := *f.episodes
+		text(&marks.style, 8)
+		marks.style.Handler = p.TextHandler
+		p.Add(marks)
+	}
 	grid := plotter.NewGrid()
 	grid.Horizontal.Color, grid.Vertical.Color = faint, faint
 	p.Add(grid)

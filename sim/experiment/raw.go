@@ -101,6 +101,9 @@ func (d *Dir) OpenRaw(s sim.Scenario) (*Raw, error) {
 }
 
 func (r *Raw) write(file int, cells ...string) {
+	for i, c := range cells {
+		cells[i] = withoutFormula(c)
+	}
 	_ = r.writers[file].Write(cells) // the writer keeps the error for Commit
 }
 

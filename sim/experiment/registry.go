@@ -1,10 +1,13 @@
 package experiment
 
-import "fmt"
+import (
+	"context"
+	"fmt"
+)
 
 // All returns all experiments, ordered by topic: static rings, failures, churn, storage and scale.
 func All() []*Experiment {
-	return []*Experiment{
+	all := []*Experiment{
 		loadBalance(),
 		pathLengths(),
 		stretch(),
@@ -26,6 +29,20 @@ func All() []*Experiment {
 		availability(),
 		scale(),
 	}
+	for _, e := range all {
+		run := e.Run
+		e.Run = func(ctx context.Context, p Params, progress *Progress) (*Report, error) {
+			r, err := run(ctx, p, progress)
+			if r != nil {
+				for _, t := range r.Tables {
+					addIdenticalRows(r, t)
+				}
+				explainWithheld(r)
+			}
+			return r, err
+		}
+	}
+	return all
 }
 
 // Find returns the experiment with the given name, or nil.

@@ -15,6 +15,8 @@ type Report struct {
 	Replay   string   // name of the file in the same directory that plays the run; may be empty
 	Failed   int      // number of a sweep's runs in which a check failed or was never active
 	Gaps     []string // where runs differ from their scenario; see sim.Effect.Gap
+
+	described []datafile // files in subdirectories, whose columns schema.json also explains
 }
 
 // Origin says where a value in a report comes from, for example from a measurement or from a published paper.
@@ -133,7 +135,8 @@ type Figure struct {
 	X, Y    Axis
 	Lines   []*Line
 
-	round bool // a picture of the ring; see drawRing
+	round    bool         // a picture of the ring; see drawRing
+	episodes *episodePlot // may be nil
 }
 
 // Axis is an axis of a Figure.
@@ -207,7 +210,7 @@ func (l *Line) Add(x, y float64) { l.Points = append(l.Points, XY{X: x, Y: y}) }
 func (l *Line) AddEstimate(x float64, y Estimate) {
 	p := XY{X: x, Y: y.Mean}
 	if y.Half > 0 {
-		p.Low, p.High = y.Mean-y.Half, y.Mean+y.Half
+		p.Low, p.High = y.bounds()
 	}
 	l.Points = append(l.Points, p)
 }

@@ -47,15 +47,12 @@ func (c Column) inUnit(d time.Duration) float64 {
 // formats fractions as percentages, so that a reader does not mistake the fraction 1 (100%) for a count of one.
 func (t *Table) Text(row, column int) string {
 	c, cell := t.Columns[column], t.Rows[row][column]
-	if rowName, _ := t.Rows[row][0].(string); t.metrics && (isShare(c.Name) || c.Name == "value" && isShare(rowName)) {
+	if rowName, _ := t.Rows[row][0].(string); t.metrics && (isShare(c.Name) || t.Columns[0].Name == "metric" && isShare(rowName)) {
 		switch v := cell.(type) {
 		case float64:
 			return percent(v)
 		case Estimate:
-			if v.Half > 0 {
-				return percent(v.Mean) + " ± " + percent(v.Half)
-			}
-			return percent(v.Mean)
+			return v.text(percent)
 		}
 	}
 	return c.Text(cell)
@@ -98,10 +95,7 @@ func (c Column) Text(cell any) string {
 	case time.Duration:
 		return c.decimal(c.inUnit(v))
 	case Estimate:
-		if math.IsNaN(v.Half) || math.IsNaN(v.Mean) {
-			return c.decimal(v.Mean)
-		}
-		return c.decimal(v.Mean) + " ± " + c.decimal(v.Half)
+		return v.text(c.decimal)
 	case Verdict:
 		return v.String()
 	}

@@ -9,7 +9,10 @@ import (
 	"github.com/chordkv/chord/sim"
 )
 
-const firstDetailMetric = "lookups_strict"
+const (
+	firstDetailMetric = "lookups_strict"
+	graceMetric       = "grace"
+)
 
 // detailMetrics measures what the main metrics leave out. A new metric belongs at the end of this list.
 func detailMetrics(res *sim.Result) []Metric {
@@ -20,6 +23,10 @@ func detailMetrics(res *sim.Result) []Metric {
 	if t.Joins > 0 {
 		joinTime = t.JoiningSeconds / float64(t.Joins)
 	}
+	grace := math.NaN()
+	if res.Grace > 0 {
+		grace = res.Grace.Seconds()
+	}
 	return slices.Concat([]Metric{
 		{firstDetailMetric, "", "share of lookups that returned the true owner, reachable or not", 5, strictShare(&t.Lookups)},
 		{"changes_conflicted", "", "share of changes that failed because their condition was false", 5, float64(t.Changes.Conflicts) / float64(changes)},
@@ -29,7 +36,8 @@ func detailMetrics(res *sim.Result) []Metric {
 		{"gossip_bytes", "B/s", "gossip per live server, from a formula; messages and bytes exclude it", 2, gossipBytes(res)},
 	},
 		trafficMetrics("sent", res.Traffic, func(t sim.Traffic) uint64 { return t.Sent }),
-		trafficMetrics("received", res.Traffic, func(t sim.Traffic) uint64 { return t.Received }))
+		trafficMetrics("received", res.Traffic, func(t sim.Traffic) uint64 { return t.Received }),
+		[]Metric{{graceMetric, "s", "longest actual wait before a failed server is replaced, at the end of the duration", 1, grace}})
 }
 
 // ofClass joins the name of a metric to that of a class, as in lookup_p50_of_home.
@@ -51,6 +59,37 @@ func classMetrics(res *sim.Result) (metrics []Metric) {
 	}
 	return metrics
 }
+
+// briefTotals selects the totals that a terminal shows. Scenarios with classes get a column for each class.
+func briefTotals(t *Table, classes []sim.ClassTotals) *Table {
+	brief := &Table{Title: "Main totals (the report lists and explains all)", Columns: slices.Clone(t.Columns[:2]), metrics: true}
+	for _, c := range classes {
+		brief.Columns = append(brief.Columns, Column{Head: c.Name, Digits: t.Columns[1].Digits})
+	}
+	brief.Columns = append(brief.Columns, t.Columns[2])
+	rows := make(map[any][]any)
+	for _, row := range t.Rows {
+		rows[row[0]] = row
+	}
+	for _, name := range mainTotals {
+		if rows[name] == nil {
+			continue
+		}
+		cells := slices.Clone(rows[name][:2])
+		for _, c := range classes {
+			var value any
+			if row := rows[name+ofClass+columnName(c.Name)]; row != nil {
+				value = row[1]
+			}
+			cells = append(cells, value)
+		}
+		brief.Add(append(cells, rows[name][2])...)
+	}
+	return brief
+}
+
+var mainTotals = strings.Fields(`ops_succeeded keys_unavailable keys_lost gets_failed gets_stale lookup_failures hops
+	lookup_p50 lookup_p99 put_p50 put_p99 get_p50 get_p99 change_p50 command_p50 command_p99 messages bytes live crashes healed`)
 
 func strictShare(t *sim.LookupTotals) float64 { return float64(t.Right-t.Skipped) / float64(t.Done()) }
 

@@ -211,7 +211,7 @@ func refuseForeign(path string) error {
 
 // clear removes what the earlier run wrote and nothing else.
 func (d *Dir) clear() error {
-	if err := d.clearPoints(); err != nil {
+	if err := errors.Join(d.clearPoints(), d.clearRaw()); err != nil {
 		return err
 	}
 	return d.clearStale(nil)

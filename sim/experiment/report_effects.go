@@ -24,8 +24,12 @@ func addEffects(r *Report, effects []sim.Effect) {
 		Column{Name: "suppressed", Doc: "events that were due, but had no effect"},
 		Column{Name: "reason", Doc: "why events were suppressed"},
 	)
+	t.brief = &Table{Title: "Events that differ from the scenario", Columns: t.Columns}
 	for _, e := range effects {
 		t.Add(e.Entry, e.Event, e.Expected, e.Realized, e.Suppressed, e.Reason)
+		if e.Gap() {
+			t.brief.Add(t.Rows[len(t.Rows)-1]...)
+		}
 	}
 }
 

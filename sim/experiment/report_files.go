@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -34,37 +35,49 @@ func dataOf(r *Report) []datafile {
 	return files
 }
 
-// tableData gives each column with an Estimate in it a second one for the confidence interval.
+// The data files show an Estimate in several columns, whose names have these suffixes. Only shares have the last two.
+const (
+	halfSuffix = "_ci95"
+	lowSuffix  = "_low"
+	highSuffix = "_high"
+)
+
+var suffixDocs = map[string]string{halfSuffix: "half-width", lowSuffix: "lower end", highSuffix: "upper end"}
+
+// tableData gives each column with an Estimate in it further columns for the confidence interval.
 func tableData(t *Table) datafile {
-	estimated := make([]bool, len(t.Columns))
+	estimated, share := make([]bool, len(t.Columns)), make([]bool, len(t.Columns))
 	for _, row := range t.Rows {
 		for i, c := range row {
-			if _, ok := c.(Estimate); ok {
-				estimated[i] = true
+			if e, ok := c.(Estimate); ok {
+				estimated[i], share[i] = true, e.whole > 0
 			}
 		}
 	}
 	type source struct {
-		column   int
-		interval bool
+		column int
+		suffix string
 	}
-	var sources, last []source
+	var sources, last, ends []source
 	for i := range t.Columns {
 		sources = append(sources, source{column: i})
 		switch {
 		case estimated[i] && t.intervalsLast:
-			last = append(last, source{i, true})
+			last = append(last, source{i, halfSuffix})
 		case estimated[i]:
-			sources = append(sources, source{i, true})
+			sources = append(sources, source{i, halfSuffix})
+		}
+		if share[i] {
+			ends = append(ends, source{i, lowSuffix}, source{i, highSuffix})
 		}
 	}
-	sources = append(sources, last...)
+	sources = slices.Concat(sources, last, ends)
 
 	d := datafile{name: t.Name, title: t.Title, rows: len(t.Rows)}
 	for _, s := range sources {
 		c := t.Columns[s.column]
-		if s.interval {
-			c.Name, c.Doc = c.Name+"_ci95", "half-width of the 95% confidence interval of "+c.Name
+		if s.suffix != "" {
+			c.Name, c.Doc = c.Name+s.suffix, suffixDocs[s.suffix]+" of the 95% confidence interval of "+c.Name
 		}
 		d.columns = append(d.columns, c)
 	}
@@ -72,10 +85,11 @@ func tableData(t *Table) datafile {
 		out := make([]any, len(sources))
 		for i, s := range sources {
 			cell := t.Rows[row][s.column]
-			if !s.interval {
+			if s.suffix == "" {
 				out[i] = t.Columns[s.column].raw(cell)
 			} else if e, ok := cell.(Estimate); ok {
-				out[i] = finite(e.Half)
+				low, high := e.bounds()
+				out[i] = finite(map[string]float64{halfSuffix: e.Half, lowSuffix: low, highSuffix: high}[s.suffix])
 			}
 		}
 		return out
@@ -167,11 +181,13 @@ func (d datafile) csv() []byte {
 
 // withoutFormula prefixes an apostrophe to a text that a spreadsheet would evaluate.
 func withoutFormula(text string) string {
-	_, notNumber := strconv.ParseFloat(text, 64)
-	if len(text) > 1 && strings.ContainsRune("=+-@\t\r", rune(text[0])) && notNumber != nil {
-		return "'" + text
+	if len(text) < 2 || !strings.ContainsRune("=+-@\t\r", rune(text[0])) {
+		return text
 	}
-	return text
+	if _, err := strconv.ParseFloat(text, 64); err == nil && strings.Trim(text, "+-.0123456789eE") == "" { // not -inf
+		return text
+	}
+	return "'" + text
 }
 
 // jsonl is the file for scripts: an object a row, members in the order of the columns, null for none.

@@ -3,6 +3,7 @@ package experiment
 import (
 	"crypto/sha256"
 	"fmt"
+	"io"
 	"os"
 	"slices"
 )
@@ -21,8 +22,12 @@ func (m *Meta) AddInputs(files ...string) {
 			continue
 		}
 		in := inputJSON{File: file}
-		if data, err := os.ReadFile(file); err == nil {
-			in.SHA256 = fmt.Sprintf("%x", sha256.Sum256(data))
+		if f, err := os.Open(file); err == nil {
+			hash := sha256.New()
+			if _, err := io.Copy(hash, io.LimitReader(f, 256<<20)); err == nil { // package sim refuses larger files
+				in.SHA256 = fmt.Sprintf("%x", hash.Sum(nil))
+			}
+			f.Close()
 		}
 		m.inputs = append(m.inputs, in)
 	}

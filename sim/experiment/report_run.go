@@ -11,6 +11,7 @@ import (
 
 	"github.com/HdrHistogram/hdrhistogram-go"
 
+	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/sim"
 	"github.com/chordkv/chord/sim/internal/nearestrank"
 )
@@ -173,13 +174,14 @@ func OfRun(res *sim.Result, failed error) *Report {
 			t.Add(m.Name, shownValue(m), m.Unit, m.Doc)
 		}
 	}
+	t.brief = briefTotals(t, res.Classes)
 	for _, note := range res.Scenario.Notes() {
 		r.AddNote("Cut short by the end of the run: " + note + ".")
 	}
 	addWarnings(r, res.Scenario.Warnings())
 	addEffects(r, res.Effects)
 	addMessages(r, res)
-	addParameters(r, res.Scenario.Node)
+	listParameters(r, []node.Config{res.Scenario.Node}, []time.Duration{res.Grace})
 	addHops(r, res)
 	addRing(r, res.Ring)
 	addRows(r, res)
@@ -209,6 +211,7 @@ func addMessages(r *Report, res *sim.Result) {
 			Column{Name: "wire_bytes", Unit: "B", Doc: "size of the messages that were encoded as protobuf, without gRPC framing"})
 	}
 	t := r.AddTable("messages", "Messages", columns...)
+	t.brief = &Table{}
 	for m := range sim.Methods {
 		q, a := res.Stats.Requests[m], res.Stats.Answers[m]
 		if q.Messages == 0 {
@@ -237,6 +240,7 @@ func addRows(r *Report, res *sim.Result) {
 		}
 		s.Add(values...)
 	}
+	others := len(r.Figures)
 	addKeys(r, s, res)
 	for _, f := range []struct {
 		name, title, label string
@@ -253,6 +257,7 @@ func addRows(r *Report, res *sim.Result) {
 	} {
 		addTimeline(r, s, f.name, f.title, f.label, f.columns, f.scale)
 	}
+	markEpisodes(r.Figures[others:], s, res.Episodes)
 }
 
 // addTimeline draws columns of a series over time, those that are not 0 throughout.

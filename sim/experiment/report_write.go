@@ -96,7 +96,7 @@ func (d *Dir) render(r *Report, complete bool) ([]File, error) {
 		files = append(files, File{f.file() + ".png", png}, File{f.file() + ".svg", []byte(svg)})
 	}
 	if len(data) > 0 {
-		schema, err := json.MarshalIndent(schemaOf(slices.Concat(data, d.streamed)), "", "  ")
+		schema, err := json.MarshalIndent(schemaOf(slices.Concat(data, d.streamed, r.described)), "", "  ")
 		if err != nil {
 			return nil, err
 		}

@@ -107,7 +107,7 @@ func reportSessions(r *Report, models []sessionModel, runs [][]churnPoint) {
 		if len(runs[i]) == 0 {
 			continue
 		}
-		right := across(runs[i], func(pt churnPoint) float64 { return 100 * float64(pt.Right) / float64(pt.lookups()) })
+		right := shareAcross(runs[i], 100, func(pt churnPoint) float64 { return 100 * float64(pt.Right) / float64(pt.lookups()) })
 		crashes := across(runs[i], func(pt churnPoint) float64 { return pt.departuresPerHour() })
 		silent := across(runs[i], func(pt churnPoint) float64 { return pt.Timeouts.Mean() })
 		verdict := any(nil)

@@ -10,8 +10,10 @@ import (
 // the width of that interval.
 type Estimate struct {
 	Mean float64
-	Half float64 // NaN if there are fewer than two runs
+	Half float64 // NaN if the runs are too few
 	N    int
+
+	whole float64 // for a share, the value that stands for 100%; otherwise 0
 }
 
 // EstimateOf returns the mean of the values and its confidence interval, based on Student's t distribution. Each value

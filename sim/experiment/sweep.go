@@ -16,6 +16,7 @@ import (
 const (
 	settingScenario = "scenario"
 	settingSeeds    = "seeds"
+	settingRaw      = "raw"
 )
 
 // Sweep is a parameter sweep, which runs one base scenario with many different settings. Each axis of the sweep lists
@@ -25,6 +26,7 @@ type Sweep struct {
 	Axes  []Sweeping
 	First uint64 // first seed
 	Last  uint64 // last seed, at least First
+	Raw   bool   // also write the files of [Raw] for each run
 }
 
 // Sweeping is one axis of a Sweep: a scenario field and the values to try.
@@ -148,6 +150,9 @@ func (s Sweep) Meta() Meta {
 	list := []Setting{
 		{Name: settingScenario, Value: string(s.Base.YAML())},
 		{Name: settingSeeds, Value: seedsText(s.First, s.Last)},
+	}
+	if s.Raw {
+		list = append(list, Setting{Name: settingRaw, Value: "true"})
 	}
 	for _, a := range s.Axes {
 		list = append(list, Setting{Name: a.Path, Value: strings.Join(a.Values, ",")})

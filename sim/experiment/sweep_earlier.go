@@ -35,12 +35,17 @@ func (s Sweep) Open(path string, m Meta, fresh bool, earlier ...string) (*Dir, e
 	}
 	for _, from := range earlier {
 		old, err := readParams(from)
-		if err != nil || from == path || !old.sameGrid(m.json()) {
+		if err != nil || sameDir(from, path) || !old.sameGrid(m.json()) {
 			continue // nothing to take over
 		}
 		known, err := s.known(from, old)
 		if err != nil {
 			return nil, err
+		}
+		for i, o := range known {
+			if o != nil && s.copyRaw(path, from, i) != nil {
+				known[i] = nil // the run is repeated, which reports an error if the problem is in this directory
+			}
 		}
 		if err := d.keep(known); err != nil {
 			return nil, err

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -85,23 +86,19 @@ func readParts(paths []string) ([]part, error) {
 			continue
 		case !p.params.Complete:
 			bad.add(path, "this part is not finished; run %s again to resume it", p.what())
-			continue
 		}
 		if p.sweep, err = sweepOf(p.params); err != nil {
 			return nil, err
 		}
 		parts = append(parts, p)
 	}
-	switch {
-	case bad != nil:
-		return nil, errors.Join(bad...)
-	case len(parts) == 0:
-		return nil, fmt.Errorf("%w: no part was found", ErrParts)
+	if len(parts) == 0 {
+		return nil, cmp.Or(errors.Join(bad...), fmt.Errorf("%w: no part was found", ErrParts))
 	}
 	slices.SortStableFunc(parts, func(a, b part) int {
 		return cmp.Or(cmp.Compare(a.sweep.First, b.sweep.First), cmp.Compare(a.sweep.Last, b.sweep.Last))
 	})
-	return parts, checkParts(parts)
+	return parts, errors.Join(append(bad, checkParts(parts))...)
 }
 
 // checkParts reports what does not belong to the sweep of the first part, and if there is no such thing, what is
@@ -141,7 +138,7 @@ func checkParts(parts []part) error {
 }
 
 // checkShards reports which of the shards over the same seeds is there twice or does not belong to the others, and if
-// there is none, which is missing.
+// there is none, which are missing.
 func checkShards(parts []part) (bad partErrors) {
 	first := parts[0]
 	seen := make([]string, max(1, first.shard.Of))
@@ -155,12 +152,20 @@ func checkShards(parts []part) (bad partErrors) {
 			seen[p.shard.Index] = p.path
 		}
 	}
+	var missing []string
 	for i, path := range seen {
-		if path == "" && bad == nil {
-			return append(bad, fmt.Errorf("%w: shard %s is missing", ErrParts, Shard{i, len(seen)}))
+		if path == "" {
+			missing = append(missing, strconv.Itoa(i))
 		}
 	}
-	return bad
+	switch {
+	case bad != nil || missing == nil:
+		return bad
+	case len(missing) == 1:
+		return partErrors{fmt.Errorf("%w: shard %s/%d is missing", ErrParts, missing[0], len(seen))}
+	}
+	// Slurm's --array accepts a list in this form.
+	return partErrors{fmt.Errorf("%w: %d of %d shards are missing: %s", ErrParts, len(missing), len(seen), strings.Join(missing, ","))}
 }
 
 // Merge combines partial sweeps into one result. The first argument is the output directory. If the second argument is
@@ -183,7 +188,11 @@ func Merge(out string, fresh bool, paths ...string) (*Dir, *Report, error) {
 		return nil, nil, err
 	}
 	results := make([]*Outcome, s.Points())
-	for _, p := range parts {
+	points := make([][]int, len(parts)) // of the whole sweep, by part
+	for n, p := range parts {
+		if s.Raw && sameDir(out, p.path) {
+			return nil, nil, fmt.Errorf("%w: the output directory %s is one of the parts, whose raw files it would replace", ErrParts, out)
+		}
 		finished, err := p.sweep.finished(p.path, p.params)
 		if err != nil {
 			return nil, nil, err
@@ -193,7 +202,7 @@ func Merge(out string, fresh bool, paths ...string) (*Dir, *Report, error) {
 				return nil, nil, fmt.Errorf("%w: in %s, the file %s is missing or corrupt", ErrParts, p.path, pointName(sweepLabel, i))
 			}
 			at, _ := s.pointOf(p.sweep, i)
-			results[at] = finished[i]
+			results[at], points[n] = finished[i], append(points[n], at)
 		}
 	}
 	base := []byte(setting(parts[0].params, settingScenario))
@@ -204,6 +213,11 @@ func Merge(out string, fresh bool, paths ...string) (*Dir, *Report, error) {
 	dir, err := OpenDir(out, s.wholeMeta(parts[0].params), fresh)
 	if err != nil {
 		return nil, nil, err
+	}
+	for n, p := range parts {
+		if err := s.copyRaw(out, p.path, points[n]...); err != nil {
+			return nil, nil, err
+		}
 	}
 	return dir, report, dir.Write(report, true, File{"scenario.yaml", base})
 }
@@ -254,8 +268,9 @@ func sweepOf(p paramsJSON) (s Sweep, err error) {
 	if s.First, s.Last, err = ParseSeeds(setting(p, settingSeeds)); err != nil {
 		return s, err
 	}
+	s.Raw = setting(p, settingRaw) != ""
 	for _, setting := range p.Settings {
-		if setting.Name == settingScenario || setting.Name == settingSeeds {
+		if setting.Name == settingScenario || setting.Name == settingSeeds || setting.Name == settingRaw {
 			continue
 		}
 		a, err := ParseSweeping(setting.Name + "=" + setting.Value)

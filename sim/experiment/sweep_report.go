@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"time"
 )
 
 // report makes a report of the points that there are. base is the text of the scenario that was swept.
@@ -24,12 +25,25 @@ func (s Sweep) report(results []*Outcome, base []byte) (*Report, error) {
 	r.Failed = s.addRuns(r, results, shape)
 	s.addMeans(r, results, shape)
 	s.addCaveats(r, results)
+	s.addIdenticalRuns(r, results)
+	explainWithheld(r)
+	if s.seeds() > 1 && s.seeds() < 30 {
+		r.AddNote("With fewer than 30 seeds, the intervals of p90 and p99 are unreliable if only some runs have timeouts.")
+	}
 	done := len(finished(results))
 	configs, err := s.configs(base)
 	if err != nil {
 		return nil, err
 	}
-	addParameters(r, configs...)
+	var graces []time.Duration
+	if m := slices.IndexFunc(shape, func(v Value) bool { return v.Name == graceMetric }); m >= 0 {
+		for _, o := range finished(results) {
+			if x := o.Metrics[m].Value; x != nil {
+				graces = append(graces, time.Duration(math.Round(*x*float64(time.Second))))
+			}
+		}
+	}
+	listParameters(r, configs, graces)
 	r.Summary = fmt.Sprintf("Finished %s of %s runs.", groupDigits(int64(done)), groupDigits(int64(len(results))))
 	if r.Failed > 0 {
 		r.Summary += fmt.Sprintf(" In %s of them a check failed or was never active; the table of failed runs lists their seeds.", groupDigits(int64(r.Failed)))
@@ -85,6 +99,7 @@ func (s Sweep) addRuns(r *Report, results []*Outcome, shape []Value) (failed int
 	columns := append(s.axisColumns(), Column{Name: "seed", Of: Given, Doc: "seed of the run"})
 	bad := &Table{Name: "failed", Title: "Runs in which a check failed or was never active", Columns: append(slices.Clone(columns), Column{Name: "check", Doc: "what the check found"})}
 	all := &Table{Name: "runs", Title: "All runs", FileOnly: true, Columns: slices.Clone(columns)}
+	raw := &Table{Name: "raw", Title: "Raw files of each run", FileOnly: true, Columns: append(slices.Clone(columns), Column{Name: "directory", Doc: "where the run's raw files are"})}
 	for _, m := range shape {
 		all.Columns = append(all.Columns, Column{Name: m.Name, Unit: m.Unit, Doc: m.Doc, Digits: m.Digits})
 	}
@@ -99,6 +114,7 @@ func (s Sweep) addRuns(r *Report, results []*Outcome, shape []Value) (failed int
 			continue
 		}
 		cells := append(cellsOf(s.values(i/s.seeds())), s.First+uint64(i%s.seeds()))
+		raw.Add(append(slices.Clone(cells), s.rawDir(i))...)
 		if o.Failed != "" {
 			failed++
 			bad.Add(append(slices.Clone(cells), o.Failed)...)
@@ -116,6 +132,9 @@ func (s Sweep) addRuns(r *Report, results []*Outcome, shape []Value) (failed int
 		r.Tables = append(r.Tables, bad)
 	}
 	r.Tables = append(r.Tables, all)
+	if s.Raw {
+		r.Tables, r.described = append(r.Tables, raw), rawFiles
+	}
 	return failed
 }
 
@@ -138,7 +157,7 @@ func (s Sweep) addMeans(r *Report, results []*Outcome, shape []Value) {
 					values = append(values, *x)
 				}
 			}
-			estimates[m] = append(estimates[m], EstimateOf(values))
+			estimates[m] = append(estimates[m], estimateMetric(v, values))
 		}
 	}
 	t := &Table{Name: "means", Title: "Means over the seeds, with 95% confidence intervals", Columns: columns, metrics: true}
@@ -200,6 +219,9 @@ func (s Sweep) addFigure(r *Report, v Value, estimates []Estimate) {
 	f.Y = Axis{Label: title + " [" + cmp.Or(v.Unit, "fraction") + "]", FromZero: true, Percent: isShare(v.Name)}
 	if s.seeds() > 1 {
 		f.Caption += "; the bars are 95% confidence intervals over the seeds"
+	}
+	if slices.ContainsFunc(estimates, Estimate.withheld) {
+		f.Caption += "; a point has no bar if its seeds are too few"
 	}
 	drawn, mark := false, Curve
 	if !numeric {

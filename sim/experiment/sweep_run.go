@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 
@@ -99,7 +101,7 @@ func (s Sweep) Run(ctx context.Context, dir *Dir, workers int, progress *Progres
 	}
 	n, shard := s.Points(), dir.meta.Shard
 	results, err := somePoints(ctx, p, progress, sweepLabel, n, shard.points(n), func(ctx context.Context, i int, at *Point) (Outcome, error) {
-		return s.runPoint(ctx, i, at, prepare)
+		return s.runPoint(ctx, dir, i, at, prepare)
 	})
 	complete := err == nil
 	if shard.Of > 0 {
@@ -116,17 +118,35 @@ func (s Sweep) Run(ctx context.Context, dir *Dir, workers int, progress *Progres
 func (s Sweep) scenarioFile() File { return File{"scenario.yaml", s.Base.YAML()} }
 
 // runPoint runs one point. What a check finds is part of the outcome; errors are of what could not be run, and of ctx.
-func (s Sweep) runPoint(ctx context.Context, point int, at *Point, prepare func(*sim.Options)) (Outcome, error) {
+func (s Sweep) runPoint(ctx context.Context, dir *Dir, point int, at *Point, prepare func(*sim.Options)) (Outcome, error) {
 	sc, err := s.Scenario(point)
 	if err != nil {
 		return Outcome{}, err
 	}
-	res, err := Simulate(ctx, sc, at, prepare)
+	observer := sim.Observer{Prepare: prepare}
+	var raw *Raw
+	if s.Raw {
+		own := &Dir{Path: filepath.Join(dir.Path, s.rawDir(point))}
+		if err := os.MkdirAll(own.Path, 0o755); err != nil {
+			return Outcome{}, err
+		}
+		if raw, err = own.OpenRaw(sc); err != nil {
+			return Outcome{}, err
+		}
+		defer raw.Discard()
+		observer = raw.Observe(observer)
+	}
+	res, err := SimulateObserved(ctx, sc, at, observer)
 	if ctx.Err() != nil {
 		return Outcome{}, context.Cause(ctx)
 	}
 	if res == nil {
 		return Outcome{}, err
+	}
+	if s.Raw {
+		if err := raw.Commit(res); err != nil {
+			return Outcome{}, err
+		}
 	}
 	o := Outcome{Metrics: Values(MetricsOf(res)), Checksum: fmt.Sprintf("%016x", res.Checksum)}
 	o.Stopped, o.Gaps, o.Warnings = res.End < sc.Duration, gapsOf(res), sc.Warnings()

@@ -355,6 +355,7 @@ func TestMergeRefuses(t *testing.T) {
 		"a gap":          {[]string{a, b, part("later", "", other, nil)}, "seeds 5..6 are missing"},
 		"other grid":     {[]string{a, part("grid", "1/2", grid, nil)}, "belongs to a different sweep than " + a + `: the setting "scenario" of that run is different`},
 		"unfinished":     {[]string{a, unfinished}, "not finished; run shard 1/2 again"},
+		"unfinished too": {[]string{unfinished}, "shard 0/2 is missing"},
 		"a hole":         {[]string{a, holed}, "point-000001.json is missing or corrupt"},
 	} {
 		_, _, err := experiment.Merge(filepath.Join(dir, "out"), false, tc.parts...)

@@ -225,7 +225,7 @@ func addZoneRow(t *Table, p Params, runs []lossPoint) {
 		verdict = Within(0.6).Slack(2).Judge(percent(lost), expect)
 	}
 	t.Add(zones, yesNo(spread), keys, percent(failed), percent(denied), EstimateOf(closed), percent(lost), expect, EstimateOf(copies), thin, percent(oneZone), verdict,
-		across(runs, func(pt lossPoint) float64 { return 100 * float64(pt.Lost) / float64(max(1, pt.Acked)) }))
+		shareAcross(runs, 100, func(pt lossPoint) float64 { return 100 * float64(pt.Lost) / float64(max(1, pt.Acked)) }))
 }
 
 func zoneConfig() node.Config {
