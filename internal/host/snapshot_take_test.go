@@ -158,3 +158,37 @@ func TestTakeSnapshotDuringARestore(t *testing.T) {
 		}
 	})
 }
+
+// A large ring with little data takes far fewer round trips than it has key ranges. A large range is still complete.
+func TestTakeSnapshotOverLongLinks(t *testing.T) {
+	testtier.FullOnly(t)
+	memnet.Bubble(t, func(t *testing.T) {
+		const servers, vnodes, roundTrip = 12, 16, 100 * time.Millisecond
+		l := startLab(t, servers, func(cfg *Config) { cfg.VNodes, cfg.Listen = vnodes, memnet.Server(0).Addr() })
+		c := client(t, l.Ring[0].Addr())
+		want := putVersions(t, c, 400, 100)
+		memnet.Clients.SetUplink(memnet.Link{Delay: roundTrip})
+		var first time.Time
+		got, err := takeVersions(t, c, sync.OnceFunc(func() { first = time.Now() }))
+		memnet.Clients.SetUplink(memnet.Link{})
+		if err != nil || !maps.Equal(got, want) {
+			t.Fatalf("got %d keys and %v, want %d", len(got), err, len(want))
+		}
+		trips := time.Since(first) / roundTrip
+		if trips == 0 || trips > servers*vnodes/3 {
+			t.Errorf("%d key ranges took %d round trips", servers*vnodes, trips)
+		}
+
+		for i := range 3 {
+			key := fmt.Sprint("large-", i)
+			r, err := c.Put(t.Context(), []byte(key), make([]byte, 1<<20), node.LevelQuorum)
+			if err != nil {
+				t.Fatal(err)
+			}
+			want[key] = r.Version
+		}
+		if got, err := takeVersions(t, c, func() { time.Sleep(time.Second) }); err != nil || !maps.Equal(got, want) {
+			t.Errorf("with large ranges and a slow client: got %d keys and %v, want %d", len(got), err, len(want))
+		}
+	})
+}

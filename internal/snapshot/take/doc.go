@@ -1,3 +1,3 @@
 // Package take reads a point-in-time snapshot from a running ring. It finds the servers, repeats the protocol of package
-// cut until an attempt succeeds, and then reads one key range after the other from its owner.
+// cut until an attempt succeeds, and then reads each key range from its owner.
 package take
