@@ -2,6 +2,7 @@ package redis
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -14,7 +15,12 @@ import (
 
 // Replay holds one key in memory while commands are applied to it, without a ring. Importers use it to compute the
 // result of an append-only file.
-type Replay struct{ v Value }
+type Replay struct {
+	// StreamTime is the time of stream commands, which store it in IDs and consumer groups. The default is the current time.
+	StreamTime time.Time
+
+	v Value
+}
 
 // commandsByName indexes [Commands].
 var commandsByName = sync.OnceValue(func() map[string]*Command {
@@ -75,7 +81,7 @@ func (r *Replay) do(args [][]byte, most int, now int64) ([]byte, error) {
 		return nil, err
 	}
 	if cmd.Group == "stream" { // XCLAIM would clamp its delivery time, and no stream command looks at the expiry
-		now = time.Now().UnixMilli()
+		now = cmp.Or(r.StreamTime, time.Now()).UnixMilli()
 	}
 	r.v.now, r.v.backing.Sizes = now, collection.SizesFor(most)
 	w := Reply{unlimited: true}

@@ -111,6 +111,7 @@ func (c *redisCommands) change(k *redisKey, args [][]byte) {
 		case node.Hash:
 			c.changeHash(k, args)
 		case node.Stream:
+			k.open().StreamTime = c.o.now // an interrupted bulk import must produce the same value again
 			streamReplay{k, c.o.collection}.apply(args)
 		default:
 			k.do(args, c.o.collection)

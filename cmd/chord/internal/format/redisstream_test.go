@@ -3,6 +3,7 @@ package format
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/chordkv/chord/node"
 )
@@ -35,6 +36,24 @@ func TestStreamAsJSON(t *testing.T) {
 		}
 		if !strings.Contains(string(got), test.want) || encoded != (test.in == binary) {
 			t.Errorf("%s: got %s, want %s", test.in, got, test.want)
+		}
+	}
+}
+
+// A bulk import can be finished only if the same input and Options.Now yield the same values.
+func TestStreamCommandsUseTheGivenTime(t *testing.T) {
+	const commands = "XADD s * f v\nXGROUP CREATE s g 0\nXGROUP CREATECONSUMER s g c\nXCLAIM s g c 0 5000-0 FORCE\n"
+	r, err := Open(strings.NewReader(commands), Redis, Options{MaxPairBytes: 1 << 20, Now: time.UnixMilli(5000)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []byte
+	if err := r.Each(func(e Entry) error { got, _ = CollectionJSON(e.Form, e.Value, ","); return e.Err }); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{`"id":"5000-0"`, `"seen_time":5000`, `"delivery_time":5000`} {
+		if !strings.Contains(string(got), want) {
+			t.Errorf("got %s, want %s", got, want)
 		}
 	}
 }
