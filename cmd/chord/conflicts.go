@@ -140,6 +140,9 @@ func (a *app) getConflict(ctx context.Context, c client, copies []*conflict.Conf
 
 func (a *app) restoreConflict(ctx context.Context, c client, copies []*conflict.Conflict) error {
 	x := copies[0]
+	if x.Expired() { // The put would delete the key.
+		return &cli.Failure{Exit: cli.ExitPrecondition, Code: "EXPIRED", Message: "the value of the conflict has expired, so the key was not changed"}
+	}
 	value, err := x.Open(ctx, c)
 	if err != nil {
 		return err

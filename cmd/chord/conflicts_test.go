@@ -153,6 +153,23 @@ func TestDiscardingConflicts(t *testing.T) {
 	})
 }
 
+// A large conflict stays listed after its expiry.
+func TestExpiredConflictIsNotRestored(t *testing.T) {
+	testtier.FullOnly(t)
+	memnet.Bubble(t, func(t *testing.T) {
+		r := startPeers(t, 3)
+		r.apart(func(there string) {
+			r.run(0, time.Second, strings.Repeat("x", chunk.BlockBytes+1), "put --ttl 70s key -")
+			time.Sleep(time.Second)
+			r.offline(0, "", "put key newer"+there)
+		})
+		time.Sleep(15 * time.Second)
+		r.run(cli.ExitPrecondition, time.Second, "", "conflicts restore "+r.conflicts("")["key"].ID)
+		got, _ := r.run(0, time.Second, "", "get key")
+		r.want("the key", got, "newer")
+	})
+}
+
 func TestWaitingFileInListings(t *testing.T) {
 	testtier.FullOnly(t)
 	memnet.Bubble(t, func(t *testing.T) {

@@ -23,6 +23,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"time"
 
 	"github.com/chordkv/chord/internal/contract/forced"
 	"github.com/chordkv/chord/internal/dataformat/keyspace"
@@ -59,6 +60,9 @@ func (c *Conflict) ID() string {
 
 // Author returns the first digits of the ID of the server that accepted the write. A replay may have changed the others.
 func (c *Conflict) Author() string { return fmt.Sprintf("%06x", forced.Author(c.Version)) }
+
+// Expired reports whether the value's expiry has passed. Only a large conflict is still listed then.
+func (c *Conflict) Expired() bool { return c.Expires != 0 && c.Expires <= time.Now().UnixMilli() }
 
 const headerPrefix = keyspace.ConflictPrefix + "{conflicts}"
 

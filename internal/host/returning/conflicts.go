@@ -71,7 +71,7 @@ func (r *Replica) shareConflicts(ctx context.Context, client func() (*rpc.Client
 				if drop[i] = discarded; discarded {
 					return kept.Discard(ctx, c) // The client may have failed before it had deleted the value.
 				}
-				if expired := kept.Expires != 0 && kept.Expires <= time.Now().UnixMilli(); err != nil || stored || expired {
+				if err != nil || stored || kept.Expired() {
 					return err
 				}
 				if err := (keptValue{c, r, &values[i]}).store(ctx, kept); err != nil {
@@ -176,6 +176,9 @@ func (d discarder) Discard() (int64, error) {
 }
 
 func (d discarder) withdraw(shared []*conflict.Conflict) error {
+	// A round that is under way may still store these conflicts. Acquire fails only if its context ends.
+	_ = d.replica.sharing.Acquire(context.Background(), 1)
+	defer d.replica.sharing.Release(1)
 	c, err := d.client()
 	if err != nil {
 		return err
