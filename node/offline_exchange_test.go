@@ -224,6 +224,33 @@ func TestPeersExchangeChunkedValues(t *testing.T) {
 	})
 }
 
+// The lender has lost its quorum after the manifest of the next version and the deletes of the old blocks had arrived.
+func TestPeerLendsTheVersionThatItCanRead(t *testing.T) {
+	var blocks map[string]string
+	inMorning(t, func(m morning) {
+		blocks = m.relay.upload("file", 1, 3)
+		key, manifest := []byte("file"), m.relay.must(plainGet("file")).Value
+		m.relay.must(plainPut(string(keyspace.UploadOf(ring.Hash(key))), string(keyspace.SealedUpload(key, manifest))))
+	}, func(m morning) {
+		next := bytes.Clone(m.relay.must(plainGet("file")).Value)
+		next[1] = 2
+		arrivals := []node.Record{{Key: []byte("file"), Value: next, Manifest: true}}
+		for name := range blocks {
+			arrivals = append(arrivals, node.Record{Key: []byte(name), Tombstone: true})
+		}
+		for _, r := range arrivals {
+			r.Place, r.Version = m.procs[1].Placement().Of(r.Key), node.Version{Time: uint64(time.Now().UnixMilli()) << 16, Origin: 1}
+			m.relay.Replacing([]node.Record{r})
+			if _, err := m.procs[1].store.Apply([]node.Record{r}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		m.relay.wantChunked("file", 1, blocks, true)
+		m.meet()
+		m.early.wantChunked("file", 1, blocks, true)
+	})
+}
+
 // A write has lost against the ring's, and its author never returns.
 func TestCopyOfALoserIsKept(t *testing.T) {
 	inMorning(t, func(morning) {}, func(m morning) {

@@ -103,7 +103,10 @@ func (o *Offline) Lend(q *forced.BorrowRequest) (a forced.BorrowResponse, err er
 func (o *Offline) lendRecords(keys [][]byte) (a forced.BorrowResponse) {
 	size := 0
 	for _, key := range keys {
-		record, own, err := o.newest(o.replayer.server.Placement().Of(key), key)
+		at := o.replayer.server.Placement().Of(key)
+		record, own, err := o.newest(at, key)
+		record.Place, record.Key = at, key
+		record = o.shown(record, own) // The newest version of a chunked value may lack blocks.
 		if size += record.Size(); size > lentBytes && a.Answered > 0 {
 			break
 		}
