@@ -179,6 +179,31 @@ func TestFastClockStaysOffline(t *testing.T) {
 	})
 }
 
+// An expiry that the client has given as a date does not depend on the peer's clock.
+func TestRedatingKeepsAnAbsoluteExpiry(t *testing.T) {
+	inTimedSplit(t, 3, func(s *split) {
+		s.must(plainPut("old", "ring"))
+		s.bootAlone(2*time.Hour, 0)
+		expires := time.Now().Add(3 * time.Hour).UnixMilli()
+		for _, key := range []string{"new", "old", "relative"} {
+			put := plainPut(key, "offline")
+			put.Expires = expires
+			s.must(put)
+		}
+		s.must(withTTL(plainPut("relative", "offline"), time.Hour))
+		s.reconnect()
+		s.wantReplayed()
+		for _, key := range []string{"new", "old"} {
+			if r := s.do(s.procs[1], plainGet(key)); r.Expires != expires {
+				t.Errorf("%s expires %d ms early", key, expires-r.Expires)
+			}
+		}
+		if left := s.do(s.procs[1], plainGet("relative")).Left; left > time.Hour || left < 59*time.Minute {
+			t.Errorf("a TTL of an hour ends in %v", left)
+		}
+	})
+}
+
 // An operation arrives before the background replay has run.
 func TestFutureWriteWaitsForItsDate(t *testing.T) {
 	inTimedSplit(t, 3, func(s *split) {

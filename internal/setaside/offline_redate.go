@@ -26,6 +26,10 @@ import (
 // futureFrom is how far a version must be ahead to be changed. Nearer ones merely wait.
 const futureFrom = uint64(250*time.Millisecond/time.Millisecond) << 16
 
+// absoluteExpiry is the bit of kv.Outcome.Number that marks an offline write with node.Op.Expires, which keeps that time.
+// The lower bits hold a Version.Time; see historyAfter.
+const absoluteExpiry = 1 << 62
+
 // dates holds values of Version.Time. Blocks have no part in them, because the ring gives them new versions.
 type dates struct {
 	written   atomic.Uint64 // of the newest write that may still wait
@@ -178,7 +182,7 @@ func (o *Offline) moveBack(r *node.Record, limit uint64) (present node.Version, 
 			history = kv.HistoryOf(write)
 		}
 	}
-	if r.Expires != 0 {
+	if r.Expires != 0 && history.At(history.Len()-1).Number&absoluteExpiry == 0 {
 		r.Expires = max(1, r.Expires-(r.Version.Millis()-present.Millis()))
 	}
 	r.Version, r.History = present, history

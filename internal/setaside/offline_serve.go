@@ -159,7 +159,11 @@ func (o *Offline) write(ctx context.Context, at ring.ID, op *node.Op) (node.Resu
 		}
 		existed := visible.Exists() || uncopied // A key outside the copy must not be reported as missing.
 		waits := seen.Version == own.Version && !isBorrowed(&own)
-		next.History = historyAfter(&seen, waits, kv.Outcome{Request: op.Request, Version: version, Existed: existed})
+		outcome := kv.Outcome{Request: op.Request, Version: version, Existed: existed}
+		if op.Expires != 0 {
+			outcome.Number = absoluteExpiry
+		}
+		next.History = historyAfter(&seen, waits, outcome)
 		// The client has seen the ring's newer value instead of the peer's last write (mutant offlineLoserDropped). If that
 		// write has been replayed, it is a conflict already or has been overwritten, which an answer cannot show.
 		replayed := own.Version == o.answers.get(op.Key).replayed
@@ -195,11 +199,11 @@ func historyAfter(latest *node.Record, offline bool, write kv.Outcome) node.Hist
 	previous, base := latest.History, latest.Version.Time
 	switch {
 	case offline:
-		base = uint64(previous.At(previous.Len() - 1).Number)
+		base = uint64(previous.At(previous.Len()-1).Number &^ absoluteExpiry)
 	case previous.Len() == 0 || previous.At(previous.Len()-1).Version != latest.Version:
 		previous = kv.HistoryOf(kv.Outcome{Request: latest.Request, Version: latest.Version})
 	}
-	write.Number = int64(base)
+	write.Number |= int64(base)
 	return forced.Anchored(previous, previous.With(write), base+1)
 }
 

@@ -16,8 +16,8 @@ import (
 //
 //   - It does not go back behind a version, or behind another member's time (mutant TimeSetBack). Writes would otherwise
 //     have to wait until it had caught up.
-//   - It jumps forward only to a time that most clocks show. In a tie, it keeps running, or starts from the slowest clock,
-//     so that no key expires early (mutant TieFastest).
+//   - It jumps forward only to another member's time, or to one that most clocks show. In a tie, it keeps running, or starts
+//     from the slowest clock, so that no key expires early (mutant TieFastest).
 //   - If it is ahead of most clocks, it runs slightly slower until it has met them.
 //
 // A peer that may have missed a change of that time does not act on its own until it has asked another peer.
