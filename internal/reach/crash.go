@@ -14,8 +14,19 @@ func (t *Table) Gossiped(addr string, dead bool) {
 	p := t.peer(addr)
 	p.reportedDead = dead
 	if t.crashedUnneeded(p) {
-		t.setRoute(p, Route{})
+		t.forgetOutage(p)
 	}
+	if !dead && p.forgotten {
+		p.forgotten = false
+		t.ring.Back(p.addr)
+	}
+}
+
+// forgetOutage stops probing p. No probe will notice its return, so Gossiped reports that if p has crashed.
+func (t *Table) forgetOutage(p *peer) {
+	crashed := t.crashedUnneeded(p)
+	t.setRoute(p, Route{})
+	p.forgotten = crashed
 }
 
 // crashedUnneeded reports whether an outage can be forgotten, because the peer has crashed and has not been called since.

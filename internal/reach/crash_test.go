@@ -92,3 +92,21 @@ func TestCrashedPeerIsNotProbedWithoutNeed(t *testing.T) {
 		}
 	}
 }
+
+// The ring hears once that a crashed peer is back, although nothing probes that peer any more.
+func TestReturnOfCrashedPeerIsReported(t *testing.T) {
+	for _, reportAfter := range []time.Duration{0, time.Second} {
+		n := newNetwork(t, ms)
+		n.bridges, n.rejected[path{"a", ""}] = nil, true
+		n.call("a")
+		n.run(reportAfter)
+		n.Gossiped("a", true)
+		n.run(5 * time.Second)
+		n.rejected[path{"a", ""}] = false
+		n.Gossiped("a", false)
+		n.Gossiped("a", false)
+		if n.run(time.Minute); len(n.lost) != 1 || len(n.back) != 1 {
+			t.Errorf("reported after %v: got lost %v and back %v, want each once", reportAfter, n.lost, n.back)
+		}
+	}
+}

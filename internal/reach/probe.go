@@ -105,7 +105,7 @@ func (t *Table) nextRound(p *peer) {
 	pause = min(pause, p.outage.needed+forgetAfter-now)
 	t.after(p, pause, func() {
 		if t.net.Now()-p.outage.needed >= forgetAfter || t.crashedUnneeded(p) {
-			t.setRoute(p, Route{})
+			t.forgetOutage(p)
 			return
 		}
 		t.probeRound(p)

@@ -43,6 +43,7 @@ type peer struct {
 	queuedUntil  time.Duration // until then, that link's queue makes the steps long
 
 	reportedDead bool // see Gossiped
+	forgotten    bool // Ring.Back is still due; see forgetOutage
 
 	silence      *silence // nil while no response is outstanding
 	afterFailure *search  // the search that a failed connection attempt has started
@@ -163,7 +164,7 @@ func (t *Table) setRoute(p *peer, route Route) {
 	} else if is && !was {
 		t.unusable.Add(-1)
 	}
-	p.route = route
+	p.route, p.forgotten = route, false
 	p.since = t.net.Now()
 	p.silence, p.afterFailure = nil, nil
 	p.epoch++
