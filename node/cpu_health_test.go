@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"errors"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/contract/lateness"
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/node/store"
 )
 
 // setLateness is a lateness.Signal that a test controls.
@@ -146,4 +148,26 @@ func TestNoServerStepsAsideWhileManyRunLate(t *testing.T) {
 		signals[0].widespread.Store(false)
 		c.awaitAside(procs[0], true, 3*time.Second)
 	})
+}
+
+// A busy ring replaces an owner whose disk is slow, unless the servers run so late that any disk can seem slow.
+func TestSlowDiskStepsAsideInBusyRing(t *testing.T) {
+	for grace, aside := range map[time.Duration]bool{lateness.MinWarning: true, lateness.MaxGrace / 4: false} {
+		inCluster(t, 615, node.DefaultConfig(), func(c *cluster) {
+			disk := &strainedStore{Memory: store.NewMemory()}
+			owner := c.restart(node.Identity{Process: [16]byte{1}, VNodes: 1}, "10.0.1.1:7400", disk)
+			signal := &setLateness{grace: grace}
+			signal.cpu.Store(measured(0, 0.2))
+			owner.Internal(contract.InModule{}).SetLateness(signal)
+			c.assemble([]*process{owner, c.start(1), c.start(1)})
+			c.converge(time.Minute)
+			signal.widespread.Store(true)
+			slow := errors.New("slow disk")
+			disk.strain.Store(&slow)
+			time.Sleep(10 * time.Second)
+			if got := c.isAside(owner); got != aside {
+				c.t.Errorf("with a grace of %v: got aside=%v, want %v", grace, got, aside)
+			}
+		})
+	}
 }

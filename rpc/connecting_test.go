@@ -84,7 +84,11 @@ type lateServer struct {
 	lateness.Unmeasured
 	own   time.Duration
 	heard sync.Map // by address
+
+	widespread atomic.Bool
 }
+
+func (l *lateServer) Widespread() bool { return l.widespread.Load() }
 
 func (l *lateServer) Grace(string) time.Duration { return l.own }
 
@@ -124,6 +128,20 @@ func TestCallBackToLateServerShowsNothing(t *testing.T) {
 			silence.noBridge.Store(true)
 			outcome, err := a.peers.Internal(contract.InModule{}).AskCallBack(t.Context(), b.Addr)
 			if late := grace > 0; errors.Is(err, load.ErrOverloaded) != late || (outcome.Failure == "") != late {
+				t.Errorf("got the failure %q and the error %v", outcome.Failure, err)
+			}
+		})
+	}
+}
+
+// A busy server still calls back, because a peer behind NAT learns only from the result that it needs a relay.
+func TestBusyServerCallsBack(t *testing.T) {
+	for grace, refuses := range map[time.Duration]bool{lateness.MinWarning: false, lateness.MaxGrace / 4: true} {
+		runBubble(t, grace.String(), func(t *testing.T) {
+			a, b, _ := routedRing(t, false)
+			b.runLate(grace).widespread.Store(true)
+			outcome, err := a.peers.Internal(contract.InModule{}).AskCallBack(t.Context(), b.Addr)
+			if (err != nil) != refuses || outcome.Failure != "" {
 				t.Errorf("got the failure %q and the error %v", outcome.Failure, err)
 			}
 		})

@@ -31,6 +31,10 @@ type Signal interface {
 	CPU() kv.CPU
 }
 
+// Severe reports whether several servers run so late that work which only diagnoses a fault must wait. Widespread alone
+// is no reason for that, because it can last for as long as a ring is busy.
+func Severe(s Signal) bool { return s.Widespread() && s.Grace(AnyPeer) >= MaxGrace/4 }
+
 // Unmeasured is the Signal of simulated servers, and of servers that an application assembles itself.
 type Unmeasured struct{}
 

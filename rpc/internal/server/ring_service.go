@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/chordkv/chord/internal/contract/lateness"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/internal/gate"
@@ -50,7 +51,7 @@ func (r ringService) Hello(ctx context.Context, m *chordv1.HelloRequest) (*chord
 		answer.EarlierJoiners = r.enqueue(m.GetSelf())
 	}
 	if m.GetCallBack() {
-		if self.LatenessOf(r.s.local).Widespread() { // every server that is slow to join asks its seeds for this handshake
+		if lateness.Severe(self.LatenessOf(r.s.local)) { // every server that is slow to join asks its seeds for this handshake
 			return nil, wire.ErrOverloaded
 		}
 		outcome, err := r.s.callBack(ctx, m.GetSelf())
