@@ -171,7 +171,7 @@ func infoKeyspace(_ context.Context, s *session) (lines [][2]any) {
 			lines = append(lines, [2]any{fmt.Sprintf("db%d", db), fmt.Sprintf("keys=%d,expires=%d,avg_ttl=0", n.Keys, n.Expiring)})
 		}
 	}
-	const field = "chord_stale_count_ms"
+	const field = "stale_count_ms"
 	if began.IsZero() {
 		return append(lines, [2]any{field, -1})
 	}

@@ -85,11 +85,11 @@ func TestInfoMarksAnOldCount(t *testing.T) {
 		servers[1].Stop()
 		servers[2].Stop()
 		c.wantInReply("info keyspace", "db0:keys=1,expires=0,avg_ttl=0")
-		if got := c.ask("info"); !strings.Contains(got, "chord_stale_count_ms:2") {
+		if got := c.ask("info"); !strings.Contains(got, "stale_count_ms:2") {
 			t.Errorf("got %q, want the age of the count", got)
 		}
 		c = firstDoor(t, servers, Config{}).talk(t)
-		c.wantInReply("info keyspace", "chord_stale_count_ms:-1")
+		c.wantInReply("info keyspace", "stale_count_ms:-1")
 	})
 }
 

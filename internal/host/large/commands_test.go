@@ -123,7 +123,7 @@ func TestCountOverLongLinks(t *testing.T) {
 			s.host.SetDownlink(memnet.Link{Delay: roundTrip / 2})
 		}
 		time.Sleep(10 * time.Second)
-		if got, want := r.do("INFO"), "chord_stale_count_ms:-1"; !strings.Contains(got, want) {
+		if got, want := r.do("INFO"), "stale_count_ms:-1"; !strings.Contains(got, want) {
 			t.Errorf("the first INFO lacks %q: %s", want, got)
 		}
 		time.Sleep(15 * time.Second) // its connections close
