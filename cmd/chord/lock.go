@@ -42,14 +42,15 @@ const lockLong = `Wait for the lock NAME, run COMMAND, and release the lock. It 
 the keys NAME and NAME:lease in database 0, always with a quorum. Waiters are not served in order.
 Deleting these keys lets a waiter start before the holder notices.
 
-With --min-hold, the lock stays taken for that long after COMMAND has started, although chord exits
-with COMMAND. Together with --wait 0, a job that cron starts on several machines runs only once.
+With --min-hold, the lock stays taken for at least that long, even if COMMAND fails, although chord
+exits with COMMAND. Together with --wait 0, a job that cron starts on several machines runs only once.
 
 chord renews the lock's lease while COMMAND runs. If it cannot, COMMAND and its children get SIGTERM,
 and SIGKILL half a second later (sooner if --lease is below 3s), before the lease can expire. They
 are also killed if chord itself is killed or, except on Windows, paused for too long. On Unix, the
 process lock-guard does that, so do not kill it. Processes that COMMAND leaves behind are killed
-after two seconds, with a warning. On Unix, chord cannot kill a process of another user, or a daemon.
+after two seconds, with a warning. On Unix, chord cannot kill a process of another user, or one
+that has left both its parent and its process group, as a daemon does.
 
 If the whole machine is paused, COMMAND can outlive its lease. To protect another system, send it
 the fencing token in CHORD_LOCK_FENCE. The token is the version of the key NAME, and is newer than

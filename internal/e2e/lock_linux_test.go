@@ -128,6 +128,7 @@ func TestLockSupervisesItsCommand(t *testing.T) {
 		{"daemon under nested locks", `export daemon='touch detached; until [ -e finish ]; do sleep 0.02; done; echo alive'
 			hold 5s 'chord lock t -- sh -c "setsid -f sh -c \"\$daemon\"; until [ -e detached ]; do sleep 0.02; done; echo; sleep 999"'
 			chord del -q "$PWD"; code wait $!; touch finish; ended`, "code 1\nalive\n"},
+		{"program for another platform", `printf '\177ELF\0\nexit 7' >job; chmod +x job; code chord lock "$PWD" -- ./job`, "code 126\n"},
 		{"minimum hold", `for i in 1 2 3; do code chord lock p --wait 0 --min-hold 1h -- echo ran; done`, "ran\ncode 0\ncode 4\ncode 4\n"},
 		{"names the holder", `hold 1m "$tree"; for w in 0 1s; do { chord lock "$PWD" --wait $w -- true 2>&1 || true; } | grep -c "sh, process $! on"; done; kill $!; ended`, "1\n2\n"},
 		{"nested through another lock", `code chord lock q -- chord lock r -- chord lock q -- echo ran`, "code 4\n"},

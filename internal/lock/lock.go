@@ -67,7 +67,7 @@ type Request struct {
 	// Description tells waiters who holds the lock.
 	Description string
 	// Held, if not nil, is called whenever an attempt finds another holder. It receives that holder's [Lock.ID] and
-	// description, which may be empty. An error ends the wait.
+	// description, which may be empty. The ID is empty if only the holder's MinHold remains. An error ends the wait.
 	Held func(id, description string) error
 }
 
@@ -129,8 +129,12 @@ func (l *Lock) contend(ctx context.Context, queues *Queues, r Request) (until ti
 		switch {
 		case err != nil:
 		case !lease.version.IsZero() && !lease.ours: // it is ours after an attempt with an unknown outcome
+			id, description := parseHolder(lease.holder)
+			if !bytes.Equal(key.holder, lease.holder) {
+				id = ""
+			}
 			if err = ErrHeld; r.Held != nil {
-				err = cmp.Or(r.Held(parseHolder(lease.holder)), err)
+				err = cmp.Or(r.Held(id, description), err)
 			}
 		default:
 			wrote, l.keepUntil = true, time.Now().Add(r.MinHold)

@@ -2,6 +2,7 @@ package lock
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -77,6 +78,33 @@ func TestLeaseCoversMinHoldAndGrace(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A daemon that a holder has started is no longer nested in its lock once only the minimum hold remains.
+func TestWaiterLearnsOnlyActiveHoldersID(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
+		ring := &refusingRing{keys: make(map[string]node.Result)}
+		held, err := Acquire(t.Context(), ring, new(Queues), Request{Key: "job", Lease: DefaultLease, MinHold: time.Hour, Description: "report"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var got []string
+		waiter := Request{Key: "job", Lease: DefaultLease, GiveUp: time.Now(), Held: func(id, description string) error {
+			got = append(got, id, description)
+			return nil
+		}}
+		for range 2 {
+			if _, err := Acquire(t.Context(), ring, new(Queues), waiter); !errors.Is(err, ErrHeld) {
+				t.Errorf("got %v, want %v", err, ErrHeld)
+			}
+			if err := held.Unlock(); err != nil {
+				t.Error(err)
+			}
+		}
+		if want := []string{held.ID(), "report", "", "report"}; !slices.Equal(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	})
 }
 
 // A client reports overload before its deadline. That must end neither the wait for a lock, nor a lease that has time left.

@@ -3,6 +3,7 @@
 package job
 
 import (
+	"bytes"
 	"encoding/gob"
 	"errors"
 	"fmt"
@@ -165,16 +166,29 @@ func relay(signals <-chan os.Signal, parent int) {
 	}
 }
 
-// start starts the command. Like a shell, it takes a file that the system cannot execute for a script without "#!".
+// start starts the command. Like a shell, it takes a text file that the system cannot execute for a script without "#!".
 func (l launch) start() (pid int, errno syscall.Errno) {
 	c := l.Command
 	attr := &syscall.ProcAttr{Env: c.Env, Files: []uintptr{0, 1, 2}, Sys: &syscall.SysProcAttr{Setpgid: true, Foreground: l.Foreground}}
 	pid, err := syscall.ForkExec(c.Path, c.Args, attr)
-	if errors.Is(err, unix.ENOEXEC) {
+	if errors.Is(err, unix.ENOEXEC) && isText(c.Path) {
 		pid, err = syscall.ForkExec("/bin/sh", slices.Concat([]string{"sh", "--", c.Path}, c.Args[1:]), attr)
 	}
 	_ = errors.As(err, &errno) // ForkExec has no other errors
 	return pid, errno
+}
+
+// isText tells a script from a program for another platform, whose first line contains a NUL.
+func isText(path string) bool {
+	f, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	head := make([]byte, 128)
+	n, _ := f.Read(head) // an empty file is a script
+	line, _, _ := bytes.Cut(head[:n], []byte("\n"))
+	return !slices.Contains(line, 0)
 }
 
 // reap reports when the command stops or ends, and collects the adopted processes that end.
