@@ -234,6 +234,49 @@ func TestSlowClockWorksOffline(t *testing.T) {
 	})
 }
 
+// The peer's clock is behind the time that it had before its restart, so it cannot tell when a TTL ends.
+func TestClockThatWasSetBackRefusesTTLs(t *testing.T) {
+	inTimedSplit(t, 3, func(s *split) {
+		s.must(plainPut("key", "old"))
+		s.bootAlone(-2*time.Hour, 0)
+		put := withTTL(plainPut("key", "offline"), time.Hour)
+		if _, err := s.Do(s.t.Context(), put); !errors.Is(err, node.ErrClockSkew) {
+			t.Errorf("a put with a TTL returns %v", err)
+		}
+		s.want("key", "old", true)
+		dated := plainPut("dated", "offline")
+		dated.Expires = time.Now().Add(time.Hour).UnixMilli()
+		s.must(dated)
+		s.reconnect()
+		s.wantReplayed()
+		s.want("dated", "offline", false)
+		s.disconnect() // The peer now has the ring's time.
+		s.must(put)
+		s.reconnect()
+		s.wantReplayed()
+		s.want("key", "offline", false)
+	})
+}
+
+// The peer was down for longer than its clock is slow, so it cannot notice that.
+func TestExpiredOfflineWriteKeepsTheOldValue(t *testing.T) {
+	inTimedSplit(t, 3, func(s *split) {
+		s.must(plainPut("expired", "old"))
+		s.must(plainPut("live", "old"))
+		s.kill(s.procs[0])
+		time.Sleep(2 * time.Minute)
+		s.setLinks(s.procs[:1], s.procs[1:], errLinkDown)
+		s.noError(s.boot(0, -2*time.Minute, -2*time.Minute).Create())
+		time.Sleep(2 * giveUpTime)
+		s.must(withTTL(plainPut("expired", "offline"), time.Minute))
+		s.must(withTTL(plainPut("live", "offline"), time.Hour))
+		s.reconnect()
+		s.wantReplayed("expired=old")
+		s.want("expired", "", false)
+		s.want("live", "offline", false)
+	})
+}
+
 // An earlier release has saved a bound two hours ahead, for an offline write.
 func TestBoundOfEarlierReleaseIsLowered(t *testing.T) {
 	inTimedSplit(t, 3, func(s *split) {

@@ -143,7 +143,7 @@ func (o *Offline) write(ctx context.Context, at ring.ID, op *node.Op) (node.Resu
 		if err := op.CheckCondition(&visible); err != nil && !deletesIfPresent(op) {
 			return node.Result{}, err
 		}
-		version, err := o.Copy.NextVersion(ctx, latest.Version, o.dates.written.Load(), op.Deadline)
+		version, err := o.Copy.NextVersion(ctx, latest.Version, o.dates.written.Load(), op)
 		if err != nil {
 			return node.Result{}, err
 		}

@@ -46,7 +46,10 @@ type Copy interface {
 	Visible(r kv.Record) kv.Record
 	// NextVersion returns the version for a write that replaces the given one, unless its kv.Op.Deadline has passed.
 	// The argument previous is the Version.Time of the peer's last offline write. The replica's clock does not advance.
-	NextVersion(ctx context.Context, after kv.Version, previous uint64, deadline int64) (kv.Version, error)
+	// A write with a TTL fails with kv.ErrClockSkew if the clock is known to be slow, because it would expire early.
+	NextVersion(ctx context.Context, after kv.Version, previous uint64, op *kv.Op) (kv.Version, error)
+	// ClockSlow reports whether the machine's clock has been found to be behind the ring's time.
+	ClockSlow() bool
 	// Present returns a version with the ring's time that is newer than after, and durably advances the replica's clock to
 	// it. It fails with kv.ErrClockSkew if that time is unknown, or if after lies in the future.
 	Present(after kv.Version) (kv.Version, error)

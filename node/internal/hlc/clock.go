@@ -87,10 +87,16 @@ func (c *Clock) trusted(r reading) error {
 	if r.unknown != nil {
 		return fmt.Errorf("%w: %w", kv.ErrClockSkew, r.unknown)
 	}
+	return c.SetBack(r.last, r.now)
+}
+
+// SetBack returns an error that wraps ErrClockSkew if the wall clock is behind a time that the server has already used.
+// Its arguments are the results of Read.
+func (c *Clock) SetBack(last uint64, now time.Time) error {
 	// If the wall clock is correct, no version is more than MaxAhead in the future, and the saved bound is at most
 	// noteAhead later than that.
-	if wall := WallOf(r.now); r.last > wall+SpanOf(c.MaxAhead+noteAhead) {
-		return fmt.Errorf("%w: the clock was set back: this server has already given writes timestamps that are now up to %v in the future", kv.ErrClockSkew, Ahead(r.last, wall))
+	if wall := WallOf(now); last > wall+SpanOf(c.MaxAhead+noteAhead) {
+		return fmt.Errorf("%w: the clock was set back: this server has already given writes timestamps that are now up to %v in the future", kv.ErrClockSkew, Ahead(last, wall))
 	}
 	return nil
 }

@@ -40,6 +40,12 @@ func Unconfirmed(err error) bool { return errors.Is(err, errUnconfirmed) || erro
 // Jumped reports whether the system clock has jumped ahead since the last comparison.
 func (c *Clock) Jumped() bool { return errors.Is(c.read().unknown, errJumped) }
 
+// Slow reports whether the system clock is behind this peer's time by more than the tolerated skew.
+func (c *Clock) Slow() bool {
+	k, ok := c.Runtime.(*Timekeeper)
+	return ok && k.Off() < -k.maxSkew
+}
+
 // Doubt makes the time unknown until the next call of Settle, so that nothing advances the clock or removes expired values
 // (mutant TimeUndoubted). After a jump ahead, the time first follows the system clock, because most jumps are sleeps.
 func (c *Clock) Doubt() {

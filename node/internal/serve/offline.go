@@ -110,13 +110,18 @@ func (c localCopy) Others() []string { return c.ring.Known() }
 
 func (c localCopy) Visible(r kv.Record) kv.Record { return c.replica.Lapsed(r) }
 
-func (c localCopy) NextVersion(ctx context.Context, after kv.Version, previous uint64, deadline int64) (kv.Version, error) {
+func (c localCopy) NextVersion(ctx context.Context, after kv.Version, previous uint64, op *kv.Op) (kv.Version, error) {
 	t, err := c.replica.Clock.Provisional(ctx, after.Time, previous)
-	if err == nil && c.overdue(deadline) {
+	if err == nil && op.TTL > 0 {
+		err = c.replica.Clock.SetBack(c.replica.Clock.Read())
+	}
+	if err == nil && c.overdue(op.Deadline) {
 		err = kv.ErrOverdue
 	}
 	return kv.Version{Time: t, Origin: c.Origin()}, err
 }
+
+func (c localCopy) ClockSlow() bool { return c.replica.Clock.Slow() }
 
 func (c localCopy) Present(after kv.Version) (kv.Version, error) {
 	v, err := c.replica.Clock.Next(after)
