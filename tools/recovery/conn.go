@@ -51,13 +51,18 @@ func (c *conn) exchange(ctx context.Context, addr string, read func() error) err
 	return err
 }
 
+// appendSet appends the command of a write.
+func (d dataset) appendSet(dst []byte, w write) []byte {
+	key := keyName(w.key)
+	dst = fmt.Appendf(dst, "*3\r\n$3\r\nSET\r\n$%d\r\n%s\r\n$%d\r\n", len(key), key, d.valueBytes)
+	return append(d.appendValue(dst, w), "\r\n"...)
+}
+
 // set sends a pipeline of writes, and returns nil if all were acknowledged.
 func (c *conn) set(ctx context.Context, addr string, d dataset, writes []write) error {
 	c.out = c.out[:0]
 	for _, w := range writes {
-		key := keyName(w.key)
-		c.out = fmt.Appendf(c.out, "*3\r\n$3\r\nSET\r\n$%d\r\n%s\r\n$%d\r\n", len(key), key, d.valueBytes)
-		c.out = append(d.appendValue(c.out, w), "\r\n"...)
+		c.out = d.appendSet(c.out, w)
 	}
 	return c.exchange(ctx, addr, func() (failure error) {
 		for range writes {

@@ -1,9 +1,11 @@
 package main
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -20,7 +22,8 @@ import (
 	"github.com/chordkv/chord/internal/snapshot/codec"
 )
 
-// snapshot saves a ring of five servers, and restores the file into three servers and into one.
+// snapshot saves a ring of five servers, and restores the file into three servers and into one. It also imports the
+// same keys in bulk.
 func (b *bench) snapshot(ctx context.Context) error {
 	dir, err := os.MkdirTemp(b.dir, "snapshots-")
 	if err != nil {
@@ -29,6 +32,17 @@ func (b *bench) snapshot(ctx context.Context) error {
 	defer os.RemoveAll(dir)
 	theirSave, theirLoad, err := b.rdbTimes(ctx)
 	if err != nil {
+		return err
+	}
+	commands := filepath.Join(dir, "commands")
+	if err := b.data.writeCommands(commands); err != nil {
+		return err
+	}
+	theirPipe, err := b.pipeTime(ctx, commands)
+	if err != nil {
+		return err
+	}
+	if err := b.bulkImport(ctx, commands, filepath.Join(dir, "imported"), theirPipe); err != nil {
 		return err
 	}
 	file := filepath.Join(dir, "saved")
@@ -41,7 +55,7 @@ func (b *bench) snapshot(ctx context.Context) error {
 	}
 	for _, servers := range []int{replicas, 1} {
 		again := filepath.Join(dir, "again")
-		if err := b.restore(ctx, servers, file, again, theirLoad); err != nil {
+		if err := b.restore(ctx, servers, file, again, theirLoad, theirPipe); err != nil {
 			return err
 		}
 		got, err := b.data.digest(again)
@@ -85,7 +99,7 @@ func (b *bench) save(ctx context.Context, r loadedRing, file string, theirs floa
 }
 
 // restore loads a file into a new ring, and saves that ring to another file.
-func (b *bench) restore(ctx context.Context, servers int, file, again string, theirs float64) error {
+func (b *bench) restore(ctx context.Context, servers int, file, again string, theirLoad, theirPipe float64) error {
 	ctx, c, err := newCluster(ctx, b.options, b.data, fmt.Sprint("restore", servers))
 	if err != nil {
 		return err
@@ -106,13 +120,53 @@ func (b *bench) restore(ctx context.Context, servers int, file, again string, th
 	if err != nil {
 		return err
 	}
-	b.reportUsage(fmt.Sprint("Restore into a ring of ", servers), used, "Valkey's load", theirs)
+	b.reportUsage(fmt.Sprint("Restore into a ring of ", servers), used, "Valkey's load", theirLoad)
 	if servers > 1 {
+		b.report(row{title: "  speed relative to valkey-cli --pipe", value: theirPipe / used.seconds, unit: "x", note: fmt.Sprintf("%.2f s", theirPipe)})
 		if err := c.awaitSync(ctx); err != nil {
 			return err
 		}
 	}
 	_, err = b.chordSnapshot(ctx, c, "save", again)
+	return err
+}
+
+// writeCommands creates a file with a SET for each key.
+func (d dataset) writeCommands(name string) error {
+	file, err := os.Create(name)
+	if err != nil {
+		return err
+	}
+	out := bufio.NewWriter(file)
+	for key := range d.keys {
+		_, _ = out.Write(d.appendSet(out.AvailableBuffer(), write{key: key})) // Flush reports the error
+	}
+	return errors.Join(out.Flush(), file.Close())
+}
+
+// bulkImport loads a file of commands into a new ring, and checks the result in a snapshot with the name saved.
+func (b *bench) bulkImport(ctx context.Context, commands, saved string, theirs float64) error {
+	ctx, c, err := newCluster(ctx, b.options, b.data, "import")
+	if err != nil {
+		return err
+	}
+	defer c.close()
+	if err := c.startInSync(ctx, 0, 1, 2); err != nil {
+		return err
+	}
+	args := []string{"import", commands, "--bulk", "--strict", "--format", "redis", "--insecure", "--server", c.addr(0, peerPort)}
+	if b.data.single() {
+		args = append(args, "--single-shard")
+	}
+	used, err := b.command(ctx, b.chord(), args...)
+	if err != nil {
+		return err
+	}
+	b.reportUsage("Bulk import into a ring of 3", used, "valkey-cli --pipe", theirs)
+	if _, err := b.chordSnapshot(ctx, c, "save", saved); err != nil {
+		return err
+	}
+	_, err = b.data.digest(saved)
 	return err
 }
 

@@ -67,6 +67,28 @@ func (b *bench) rdbTimes(ctx context.Context) (save, load float64, err error) {
 	return used.seconds, time.Since(began).Seconds(), err
 }
 
+// pipeTime measures the seconds that "valkey-cli --pipe" needs for a file of commands, until a replica has them too. The
+// primary and its two replicas sync every write.
+func (b *bench) pipeTime(ctx context.Context, file string) (float64, error) {
+	ctx, c, err := newCluster(ctx, b.options, b.data, "valkey")
+	if err != nil {
+		return 0, err
+	}
+	defer c.close()
+	port := strconv.Itoa(c.port(0, redisPort))
+	for server := range replicas {
+		args, wanted := []string{"--appendonly", "yes", "--appendfsync", "always"}, []string{"aof_enabled:1"}
+		if server > 0 {
+			args, wanted = append(args, "--replicaof", "127.0.0.1", port), append(wanted, "master_link_status:up")
+		}
+		if _, err := c.startValkey(ctx, server, wanted, args...); err != nil {
+			return 0, err
+		}
+	}
+	used, err := b.command(ctx, "sh", "-c", `{ cat "$1"; printf 'WAIT 1 0\r\n'; } | "$0" -h 127.0.0.1 -p "$2" --pipe`, b.valkeyCLI(), file, port)
+	return used.seconds, err
+}
+
 // startValkey starts a server, and returns its reply to INFO once that has the wanted texts.
 func (c *cluster) startValkey(ctx context.Context, server int, wanted []string, args ...string) (reply string, err error) {
 	if err := os.MkdirAll(c.dataDir(server), 0o700); err != nil {
