@@ -181,7 +181,7 @@ type Churn struct {
 	Share    float64 // fraction of the group's servers that crash; default 1
 }
 
-// AbsentSteady, as Churn.Absent, is the fraction of servers that are down in the steady state. Files call it "steady".
+// AbsentSteady is the Churn.Absent that stands for the share of servers down in the steady state. Files call it "steady".
 const AbsentSteady = -math.MaxFloat64
 
 // The kinds of churn, and the values of Churn.Return.
