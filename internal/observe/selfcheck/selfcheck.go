@@ -91,15 +91,13 @@ func New(s Setup) *Check {
 	return c
 }
 
-// fewVNodes is the number of virtual nodes below which successors alone would spread news too slowly.
-const fewVNodes = 4
-
-// neighbors returns the other servers that host a successor of a local virtual node.
+// neighbors returns the other servers that host a successor of a local virtual node. With several virtual nodes on each
+// server, those links form a random graph, in which news needs O(log N) hops. A single one also needs its fingers for that.
 func neighbors(p *node.Process) (addrs []string) {
 	status := p.Status()
 	for _, n := range status.Nodes {
 		refs := n.View.Succs[:min(len(n.View.Succs), 1)]
-		if len(status.Nodes) < fewVNodes {
+		if len(status.Nodes) == 1 {
 			refs = slices.Concat(refs, n.Fingers)
 		}
 		for _, r := range refs {
