@@ -34,15 +34,15 @@ func (b *bench) snapshot(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	commands := filepath.Join(dir, "commands")
-	if err := b.data.writeCommands(commands); err != nil {
+	commands, lines := filepath.Join(dir, "commands"), filepath.Join(dir, "lines.tsv")
+	if err := errors.Join(b.data.writeFile(commands, b.data.appendSet), b.data.writeFile(lines, b.data.appendLine)); err != nil {
 		return err
 	}
 	theirPipe, err := b.pipeTime(ctx, commands)
 	if err != nil {
 		return err
 	}
-	if err := b.bulkImport(ctx, commands, filepath.Join(dir, "imported"), theirPipe); err != nil {
+	if err := b.bulkImport(ctx, lines, filepath.Join(dir, "imported"), theirPipe); err != nil {
 		return err
 	}
 	file := filepath.Join(dir, "saved")
@@ -131,21 +131,26 @@ func (b *bench) restore(ctx context.Context, servers int, file, again string, th
 	return err
 }
 
-// writeCommands creates a file with a SET for each key.
-func (d dataset) writeCommands(name string) error {
+// appendLine appends a write as a line of a TSV file. The values need no escapes.
+func (d dataset) appendLine(dst []byte, w write) []byte {
+	return append(d.appendValue(append(dst, keyName(w.key)+"\t"...), w), '\n')
+}
+
+// writeFile creates a file with the initial write of each key.
+func (d dataset) writeFile(name string, appendWrite func([]byte, write) []byte) error {
 	file, err := os.Create(name)
 	if err != nil {
 		return err
 	}
 	out := bufio.NewWriter(file)
 	for key := range d.keys {
-		_, _ = out.Write(d.appendSet(out.AvailableBuffer(), write{key: key})) // Flush reports the error
+		_, _ = out.Write(appendWrite(out.AvailableBuffer(), write{key: key})) // Flush reports the error
 	}
 	return errors.Join(out.Flush(), file.Close())
 }
 
-// bulkImport loads a file of commands into a new ring, and checks the result in a snapshot with the name saved.
-func (b *bench) bulkImport(ctx context.Context, commands, saved string, theirs float64) error {
+// bulkImport loads a file into a new ring, and checks the result in a snapshot with the name saved.
+func (b *bench) bulkImport(ctx context.Context, file, saved string, theirs float64) error {
 	ctx, c, err := newCluster(ctx, b.options, b.data, "import")
 	if err != nil {
 		return err
@@ -154,9 +159,9 @@ func (b *bench) bulkImport(ctx context.Context, commands, saved string, theirs f
 	if err := c.startInSync(ctx, 0, 1, 2); err != nil {
 		return err
 	}
-	args := []string{"import", commands, "--bulk", "--strict", "--format", "redis", "--insecure", "--server", c.addr(0, peerPort)}
+	args := []string{"import", file, "--bulk", "--strict", "--insecure", "--server", c.addr(0, peerPort)}
 	if b.data.single() {
-		args = append(args, "--single-shard")
+		args = append(args, "--db", strconv.Itoa(keyspace.Databases))
 	}
 	used, err := b.command(ctx, b.chord(), args...)
 	if err != nil {
