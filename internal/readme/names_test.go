@@ -34,7 +34,7 @@ func sources(t *testing.T, ext string, dirs ...string) string {
 
 var (
 	flagName  = regexp.MustCompile("[` (]--([a-z][a-z-]+)")
-	ofOthers  = regexp.MustCompile(`(?m)^ *(?:\w+\$ )?(?:celery|curl|redis-cli|kubectl|helm|sbatch) (?:.*\\\n)*.*`)
+	ofOthers  = regexp.MustCompile(`(?m)^ *(?:\w+\$ )?(?:celery|curl|redis-cli|kubectl|helm|sbatch) (?:.*\\\n)*.*|valkey-cli --\w+`)
 	firstCell = regexp.MustCompile("(?m)^\\| `([^`]+)` \\|")
 )
 
