@@ -31,7 +31,7 @@ type Stage struct {
 	replaced map[collection.ID]bool   // those that a later write has overwritten
 }
 
-// clock implements collection.Runtime. It stands still.
+// clock implements collection.Runtime. Its time does not advance.
 type clock struct {
 	*rand.PCG
 	now time.Time
