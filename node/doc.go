@@ -13,7 +13,7 @@
 // or bootstraps a new ring with other servers.
 //
 // This package contains the server's life cycle and API. The packages under node/internal do the work: docs/design.md
-// describes each of them, and docs/internals/request-path.md follows a write through them. Package kv defines and
+// shows their layers, and docs/internals/request-path.md follows a write through them. Package kv defines and
 // documents the shared types, which this package re-exports. Some methods and fields still use the former names Deed
 // for [Promise] and Title for [Ballot].
 //
