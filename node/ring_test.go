@@ -474,3 +474,29 @@ func TestRestartAmongTheSuspicious(t *testing.T) {
 		}
 	})
 }
+
+// A server's former address can still lead to it, if it listens on all addresses or another server bridges the call.
+func TestJoinAfterMoveWhileFormerAddressResponds(t *testing.T) {
+	inCluster(t, 1, node.DefaultConfig(), func(c *cluster) {
+		procs := c.bootstrap(3, 2)
+		c.converge(time.Minute)
+		before := procs[2]
+		c.kill(before)
+		id := before.id
+		id.Incarnation++
+		moved := c.restart(id, "10.0.1.1:7400", before.store)
+		c.setFault(before.addr, nil)
+		c.mu.Lock()
+		c.procs[before.addr] = moved
+		c.mu.Unlock()
+
+		c.eventually(time.Minute, func() error { return moved.Join(c.t.Context(), []string{procs[0].addr}) })
+		time.Sleep(time.Minute)
+		c.mu.Lock()
+		delete(c.procs, before.addr)
+		c.mu.Unlock()
+		if err := ring.CheckIdeal(c.views(), c.cfg.Successors); err != nil {
+			c.t.Error(err)
+		}
+	})
+}

@@ -3,6 +3,7 @@ package overlay
 import (
 	"context"
 
+	"github.com/chordkv/chord/internal/base/errlike"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
@@ -60,6 +61,11 @@ func (o *Overlay) CallNeighbors(ctx context.Context, to ring.Ref) (v ring.View, 
 	}
 	err = o.CallRing(ctx, to, func(ctx context.Context) error {
 		v, err = o.Peers.Neighbors(ctx, to)
+		if err == nil && v.Self.Addr != to.Addr {
+			// The node has moved, and its former address still leads to it. If it seemed alive there, its successor would
+			// keep that address as its predecessor, and never accept the new one.
+			return errlike.New(kv.ErrNoNode, "%s leads to the server %s", to.Addr, v.Self.Addr)
+		}
 		return err
 	})
 	return v, err
