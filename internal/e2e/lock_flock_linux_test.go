@@ -2,7 +2,9 @@ package e2e
 
 import (
 	"cmp"
+	"os"
 	"os/exec"
+	"os/signal"
 	"strings"
 	"syscall"
 	"testing"
@@ -30,6 +32,12 @@ func TestLockBehavesLikeFlock(t *testing.T) {
 	fullTier(t)
 	if _, err := exec.LookPath("flock"); err != nil {
 		t.Skip("needs flock")
+	}
+	// Under nohup, or in the background of a script, the cases would inherit ignored signals. A handler is not inherited.
+	for _, s := range []os.Signal{syscall.SIGHUP, syscall.SIGINT} {
+		if signal.Ignored(s) {
+			signal.Notify(make(chan os.Signal, 1), s)
+		}
 	}
 	ring := startRing(t, 1)
 	compare := func(cases []lockCase, run func(*testing.T, *exec.Cmd) string) {
