@@ -63,7 +63,7 @@ var remedies = []struct {
 		return d.restartIfInSync(d.named(a.Addr)[0])
 	}},
 	{`^if a server has lost its data directory and created a second ring`, (*drill).dissolveSecondRing},
-	{`if it was interrupted, run it again with the same snapshot`, (*drill).restoreAgain},
+	{`if it was interrupted, run it again with the same input`, (*drill).restoreAgain},
 
 	// The network is intact, the disks fail only once, and lost keys have no other source.
 	{`^(wait|check|read|repair the network|if no copy makes progress|if it happens again, replace the disk)`, nil},

@@ -35,8 +35,8 @@ groups:
         for: 5m
         labels: {severity: now}
         annotations:
-          summary: 'The ring refuses clients until a snapshot has been restored completely'
-          description: 'Wait for chord snapshot restore to finish. If it was interrupted, run it again with the same snapshot. See https://github.com/chordkv/chord/blob/main/docs/backup.md#restoring-the-ring'
+          summary: 'The ring refuses clients until a restore or a bulk import is complete'
+          description: 'Wait for chord snapshot restore or chord import --bulk to finish. If it was interrupted, run it again with the same input. See https://github.com/chordkv/chord/blob/main/docs/backup.md#restoring-the-ring'
       - alert: ChordLostRecords
         expr: 'chord_store_lost_stretches > 0'
         for: 5m

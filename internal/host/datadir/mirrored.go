@@ -169,7 +169,7 @@ func (d *Dir) Fence(local *rpc.Local) (fence *restoring.Fence, err error) {
 		return nil, withRestoreRemedy(err)
 	}
 	if saved.Stage() != restoring.Open {
-		d.log.Warn().Msg(`the ring was being restored when this server stopped; clients are refused until "chord snapshot restore" has succeeded`)
+		d.log.Warn().Msg(`the ring was being restored when this server stopped; clients are refused until "chord snapshot restore" or "chord import --bulk" has succeeded`)
 	}
 	fence = restoring.NewFence(saved, func(state restoring.State) error {
 		cluster, _ := local.Cluster()

@@ -12,7 +12,7 @@ func restoring(x *exam) []Finding {
 		What: "the ring is being restored from a snapshot",
 		Why:  "until the restore is complete, clients are refused by " + names(refusing),
 		Do: []Step{
-			{Text: `wait for "chord snapshot restore" to finish; if it was interrupted, run it again with the same snapshot`},
+			{Text: `wait for "chord snapshot restore" or "chord import --bulk" to finish; if it was interrupted, run it again with the same input`},
 		},
 	}}
 }

@@ -108,12 +108,12 @@ func Rules() []Rule {
 		},
 		{
 			ID: "restoring", Severity: Now, find: restoring,
-			Means:   "The ring refuses clients, because the restore of a snapshot is running or was interrupted.",
-			Do:      "Wait for `chord snapshot restore` to finish. If it was interrupted, run it again with the same snapshot.",
+			Means:   "The ring refuses clients, because a restore or a bulk import is running or was interrupted.",
+			Do:      "Wait for `chord snapshot restore` or `chord import --bulk` to finish. If it was interrupted, run it again with the same input.",
 			Section: "backup.md#restoring-the-ring",
 			Alerts: []Alert{{
 				Name: "ChordRestoreUnfinished", Expr: "max by (job) (chord_restoring) == 1", For: "5m",
-				Summary: "The ring refuses clients until a snapshot has been restored completely",
+				Summary: "The ring refuses clients until a restore or a bulk import is complete",
 			}},
 		},
 		{
