@@ -33,3 +33,16 @@ func TestCSVHasNoFormulas(t *testing.T) {
 		}
 	}
 }
+
+func TestCoarseRowsMayBeEqual(t *testing.T) {
+	for slowest, want := range map[float64]bool{0.5: false, 0.51: true} {
+		r := &Report{}
+		table := r.AddTable("times", "Times", Column{Name: "servers", Of: Given}, Column{Name: "mean"}, Column{Name: "slowest"})
+		table.Add(64, 0.36, slowest)
+		table.Add(256, 0.36, slowest)
+		addIdenticalRows(r, table)
+		if got := r.Headline != ""; got != want {
+			t.Errorf("slowest %v: got the headline %q", slowest, r.Headline)
+		}
+	}
+}

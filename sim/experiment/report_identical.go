@@ -51,8 +51,8 @@ func (s Sweep) addIdenticalRuns(r *Report, results []*Outcome) {
 	addIdentical(r, "runs", names, fingerprints)
 }
 
-// addIdenticalRows compares the rows of an experiment's table. Rows of counts and zeros may well be equal, so only
-// those with at least two fractional measurements take part.
+// addIdenticalRows compares the rows of an experiment's table. Counts, and times that are sampled four times a
+// second, may well be equal, so only rows with at least two finer measurements take part.
 func addIdenticalRows(r *Report, t *Table) {
 	names, fingerprints := make([]string, len(t.Rows)), make([]string, len(t.Rows))
 	for i, row := range t.Rows {
@@ -64,7 +64,7 @@ func addIdenticalRows(r *Report, t *Table) {
 				setting = append(setting, c.Title()+" "+t.Text(i, j))
 			} else if x, ok := c.raw(row[j]).(float64); ok && c.Of == Ours {
 				measured = append(measured, x)
-				if x != math.Trunc(x) {
+				if math.Mod(x, 0.25) != 0 {
 					fractions++
 				}
 			}
