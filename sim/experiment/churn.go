@@ -14,7 +14,8 @@ import (
 type churnPoint struct {
 	Right, Wrong, Failed int
 	Hops, Timeouts       Counts // by lookup that found an owner
-	P50, P90, P99, Mean  time.Duration
+	P50, Mean            time.Duration
+	P99                  tail
 	Bytes                float64 // sent per live process and second, by the model of p2psim
 	Search               float64 // the part of them, of the whole run, by which processes look for members that they do not know
 	Live                 float64 // processes, in the mean
@@ -28,6 +29,8 @@ func (pt churnPoint) bad() float64 { return 1e4 * float64(pt.Wrong+pt.Failed) / 
 
 // lookups returns how many lookups ended.
 func (pt churnPoint) lookups() int { return pt.Right + pt.Wrong + pt.Failed }
+
+func (pt churnPoint) p99() tail { return pt.P99 }
 
 // departuresPerHour returns how often a live process ended.
 func (pt churnPoint) departuresPerHour() float64 {
@@ -50,8 +53,7 @@ func runLookups(ctx context.Context, s sim.Scenario, at *Point) (churnPoint, err
 		Right: t.Lookups.Right, Wrong: t.Lookups.Wrong, Failed: t.Lookups.Failed,
 		Hops: countsOf(t.Lookups.Hops), Timeouts: countsOf(t.Lookups.Timeouts),
 		P50:  time.Duration(nearestrank.Percentile(t.Lookups.Latency, 50)) * time.Microsecond,
-		P90:  time.Duration(nearestrank.Percentile(t.Lookups.Latency, 90)) * time.Microsecond,
-		P99:  time.Duration(nearestrank.Percentile(t.Lookups.Latency, 99)) * time.Microsecond,
+		P99:  histogramTail(t.Lookups.Latency, 0.99),
 		Mean: time.Duration(t.Lookups.Latency.Mean() * float64(time.Microsecond)),
 
 		Bytes: t.BytesPerNode(), Search: searchShare(&r.Stats), Live: live, Gossip: gossip,

@@ -91,7 +91,7 @@ func reportChurnBamboo(r *Report, medians []time.Duration, runs [][]churnPoint) 
 		ok := shareAcross(runs[i], 100, func(pt churnPoint) float64 { return 100 * float64(pt.Right) / float64(pt.lookups()) })
 		average := milliseconds(runs[i], func(pt churnPoint) time.Duration { return pt.Mean })
 		median := milliseconds(runs[i], func(pt churnPoint) time.Duration { return pt.P50 })
-		high := milliseconds(runs[i], func(pt churnPoint) time.Duration { return pt.P99 })
+		high := tailAcross(runs[i], churnPoint.p99)
 		bytes := across(runs[i], func(pt churnPoint) float64 { return pt.Bytes })
 		paper, verdict := any(nil), Demand(median.Mean < 1000, "median %.0f ms", median.Mean)
 		switch {

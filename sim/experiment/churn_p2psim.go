@@ -171,7 +171,7 @@ func reportChurnP2PSim(r *Report, settings []p2psimSetting, runs [][]churnPoint)
 		}
 		t.Add(x.way, x.pace, x.interval, across(runs[i], func(pt churnPoint) float64 { return pt.Bytes }), spent, all, across(runs[i], func(pt churnPoint) float64 { return pt.Bytes * pt.Search }), median,
 			milliseconds(runs[i], func(pt churnPoint) time.Duration { return pt.Mean }),
-			milliseconds(runs[i], func(pt churnPoint) time.Duration { return pt.P99 }),
+			tailAcross(runs[i], churnPoint.p99),
 			across(runs[i], func(pt churnPoint) float64 { return pt.Hops.Mean() }),
 			across(runs[i], func(pt churnPoint) float64 { return pt.Timeouts.Mean() }),
 			total(runs[i], churnPoint.lookups),

@@ -81,7 +81,7 @@ func reportChurnSIGCOMM(r *Report, rates []float64, runs [][]churnPoint) {
 			failures, nil,
 			across(runs[i], func(pt churnPoint) float64 { return pt.Hops.Mean() }), across(runs[i], func(pt churnPoint) float64 { return pt.Timeouts.Mean() }),
 			met, milliseconds(runs[i], func(pt churnPoint) time.Duration { return pt.P50 }),
-			milliseconds(runs[i], func(pt churnPoint) time.Duration { return pt.P99 }), nil,
+			tailAcross(runs[i], churnPoint.p99), nil,
 		}
 		ours.AddEstimate(rate, failures)
 		late.AddEstimate(rate, met)

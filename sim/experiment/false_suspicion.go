@@ -70,7 +70,7 @@ func runFalseSuspicion(ctx context.Context, p Params, progress *Progress) (*Repo
 		g, lookups, wrong := runs[0].Gossip, total(runs, hopPoint.lookups), total(runs, hopPoint.wrong)
 		t.Add(yesNo(g.On), 100*g.Wrong, 100*g.Late, lookups, total(runs, hopPoint.failed),
 			meanCell(runs, hopPoint.once), meanCell(runs, hopPoint.calls), meanCell(runs, hopPoint.silent),
-			meanCell(runs, hopPoint.median), meanCell(runs, hopPoint.p95), meanCell(runs, hopPoint.traffic),
+			meanCell(runs, hopPoint.median), tailAcross(runs, hopPoint.p95).cell(), meanCell(runs, hopPoint.traffic),
 			wrong, Demand(wrong == 0, "%d of %d", wrong, lookups))
 	}
 	addParameters(r, hopsConfig(0, paperNode(16).RoutingPeers))

@@ -40,7 +40,8 @@ type readPoint struct {
 	Gossip               bool
 	Level                node.Level
 	Gets, Failed, Missed int
-	P50, P95, P99        time.Duration
+	P50                  time.Duration
+	P95, P99             tail
 	RTT50                time.Duration // between two processes of the model
 	Calls                float64       // about records, a get
 }
@@ -108,7 +109,7 @@ func (pt *readPoint) measure(ctx context.Context, p Params, at *Point) error {
 	if err != nil {
 		return fmt.Errorf("level %v, gossip %s: %w", pt.Level, yesNo(pt.Gossip), err)
 	}
-	pt.P50, pt.P95, pt.P99 = time.Duration(Quantile(took, 0.5)), time.Duration(Quantile(took, 0.95)), time.Duration(Quantile(took, 0.99))
+	pt.P50, pt.P95, pt.P99 = time.Duration(Quantile(took, 0.5)), sampleTail(took, 0.95), sampleTail(took, 0.99)
 	pt.Calls = float64(calls) / float64(max(1, pt.Gets))
 	pt.RTT50 = medianRoundTrip(latency, s.Nodes)
 	return nil
@@ -159,8 +160,8 @@ func reportReads(r *Report, settings [][]readPoint) {
 		t.Add(pt.Session.Minutes(), pt.Level.String(), yesNo(pt.Gossip),
 			total(runs, func(pt readPoint) int { return pt.Gets }), total(runs, func(pt readPoint) int { return pt.Failed }), missed,
 			meanCell(runs, func(pt readPoint) float64 { return milli(pt.P50) }),
-			meanCell(runs, func(pt readPoint) float64 { return milli(pt.P95) }),
-			meanCell(runs, func(pt readPoint) float64 { return milli(pt.P99) }),
+			tailAcross(runs, func(pt readPoint) tail { return pt.P95 }).cell(),
+			tailAcross(runs, func(pt readPoint) tail { return pt.P99 }).cell(),
 			meanCell(runs, func(pt readPoint) float64 { return milli(pt.RTT50) }), ratio.cell(),
 			meanCell(runs, func(pt readPoint) float64 { return pt.Calls }), verdict)
 	}

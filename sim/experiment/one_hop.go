@@ -63,7 +63,8 @@ type hopPoint struct {
 	Gossip               sim.Gossip
 	Right, Wrong, Failed int
 	AtOnce               float64 // share of the right lookups that took at most one call
-	P50, P95, P99        time.Duration
+	P50                  time.Duration
+	P95, P99             tail
 	Stretch50, Stretch95 float64
 	Timeouts, Hops       float64
 	Bytes, Spent         float64 // sent per live process and second, without gossip; what gossip comes to
@@ -76,7 +77,7 @@ func (pt hopPoint) once() float64    { return 100 * pt.AtOnce }
 func (pt hopPoint) calls() float64   { return pt.Hops }
 func (pt hopPoint) silent() float64  { return pt.Timeouts }
 func (pt hopPoint) median() float64  { return milli(pt.P50) }
-func (pt hopPoint) p95() float64     { return milli(pt.P95) }
+func (pt hopPoint) p95() tail        { return pt.P95 }
 func (pt hopPoint) traffic() float64 { return pt.Bytes }
 
 func runOneHop(ctx context.Context, p Params, progress *Progress) (*Report, error) {
@@ -147,7 +148,7 @@ func measureHops(ctx context.Context, p Params, nodes int, session time.Duration
 		Nodes: nodes, Session: session, Gossip: gossip,
 		Right: t.Lookups.Right, Wrong: t.Lookups.Wrong, Failed: t.Lookups.Failed,
 		AtOnce: float64(once) / float64(max(1, len(took))),
-		P50:    time.Duration(Quantile(took, 0.5)), P95: time.Duration(Quantile(took, 0.95)), P99: time.Duration(Quantile(took, 0.99)),
+		P50:    time.Duration(Quantile(took, 0.5)), P95: sampleTail(took, 0.95), P99: sampleTail(took, 0.99),
 		Stretch50: Quantile(stretch, 0.5), Stretch95: Quantile(stretch, 0.95),
 		Timeouts: t.Lookups.Timeouts.Mean(), Hops: t.Lookups.Hops.Mean(),
 		Bytes: t.BytesPerNode(),
@@ -222,7 +223,7 @@ func reportHops(r *Report, p Params, settings [][]hopPoint) {
 		}
 		t.Add(pt.Nodes, pt.Session.Minutes(), pace, total(runs, hopPoint.lookups), wrong, total(runs, hopPoint.failed),
 			meanCell(runs, hopPoint.once), meanCell(runs, hopPoint.calls), meanCell(runs, hopPoint.silent),
-			meanCell(runs, hopPoint.median), meanCell(runs, hopPoint.p95), meanCell(runs, func(pt hopPoint) float64 { return milli(pt.P99) }),
+			meanCell(runs, hopPoint.median), tailAcross(runs, hopPoint.p95).cell(), tailAcross(runs, func(pt hopPoint) tail { return pt.P99 }).cell(),
 			stretch50.cell(), stretch95.cell(), meanCell(runs, hopPoint.traffic),
 			meanCell(runs, func(pt hopPoint) float64 { return pt.Spent }),
 			meanCell(runs, func(pt hopPoint) float64 { return pt.Bytes + pt.Spent }), verdict)

@@ -6,12 +6,15 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/HdrHistogram/hdrhistogram-go"
+
 	"github.com/chordkv/chord/sim"
 )
 
 const (
 	firstDetailMetric = "lookups_strict"
 	graceMetric       = "grace"
+	marginOf          = "margin_" // precedes the name of a percentile; see tail
 )
 
 // detailMetrics measures what the main metrics leave out. A new metric belongs at the end of this list.
@@ -37,7 +40,18 @@ func detailMetrics(res *sim.Result) []Metric {
 	},
 		trafficMetrics("sent", res.Traffic, func(t sim.Traffic) uint64 { return t.Sent }),
 		trafficMetrics("received", res.Traffic, func(t sim.Traffic) uint64 { return t.Received }),
-		[]Metric{{graceMetric, "s", "longest actual wait before a failed server is replaced, at the end of the duration", 1, grace}})
+		[]Metric{{graceMetric, "s", "longest actual wait before a failed server is replaced, at the end of the duration", 1, grace}},
+		marginMetrics("lookup", t.Lookups.Latency), marginMetrics("put", t.Puts.Latency), marginMetrics("get", t.Gets.Latency),
+		marginMetrics("delete", t.Deletes.Latency), marginMetrics("change", t.Changes.Latency), marginMetrics("command", t.Commands.Latency))
+}
+
+func marginMetrics(op string, h *hdrhistogram.Histogram) []Metric {
+	p90, p99 := math.NaN(), math.NaN()
+	if h != nil && h.TotalCount() > 0 {
+		p90, p99 = histogramTail(h, 0.9).Margin, histogramTail(h, 0.99).Margin
+	}
+	const doc = "how much higher that percentile could be, given only this run's latencies"
+	return []Metric{{marginOf + op + "_p90", "ms", doc, 1, p90}, {marginOf + op + "_p99", "ms", doc, 1, p99}}
 }
 
 // ofClass joins the name of a metric to that of a class, as in lookup_p50_of_home.
@@ -51,7 +65,7 @@ func classMetrics(res *sim.Result) (metrics []Metric) {
 	for _, c := range res.Classes {
 		traffic := slices.DeleteFunc(slices.Clone(res.Traffic), func(t sim.Traffic) bool { return t.Class != c.Name })
 		for _, m := range MetricsOf(&sim.Result{Totals: c.Totals, Traffic: traffic}) {
-			if slices.Contains(byClass, m.Name) {
+			if slices.Contains(byClass, strings.TrimPrefix(m.Name, marginOf)) {
 				m.Name, m.Doc = m.Name+ofClass+columnName(c.Name), m.Doc+"; class "+c.Name
 				metrics = append(metrics, m)
 			}

@@ -117,7 +117,7 @@ func reportSessions(r *Report, models []sessionModel, runs [][]churnPoint) {
 		t.Add(m.name, m.source, across(runs[i], func(pt churnPoint) float64 { return pt.Live }), crashes, total(runs[i], churnPoint.lookups),
 			total(runs[i], func(pt churnPoint) int { return pt.Wrong }), total(runs[i], func(pt churnPoint) int { return pt.Failed }),
 			right, milliseconds(runs[i], func(pt churnPoint) time.Duration { return pt.P50 }),
-			milliseconds(runs[i], func(pt churnPoint) time.Duration { return pt.P99 }), silent,
+			tailAcross(runs[i], churnPoint.p99), silent,
 			across(runs[i], func(pt churnPoint) float64 { return pt.Bytes }), verdict)
 		f.AddLine(m.name, Ours, Dots).AddEstimate(crashes.Mean, silent)
 	}

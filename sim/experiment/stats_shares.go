@@ -47,8 +47,9 @@ func shareAcross[T any](runs []T, whole float64, figure func(T) float64) Estimat
 }
 
 // estimateMetric estimates the mean of a metric of a sweep.
-func estimateMetric(metric Value, values []float64) Estimate {
-	e := EstimateOf(values)
+func estimateMetric(metric Value, runs []Outcome) Estimate {
+	values := metricValues(runs, metric.Name)
+	e := EstimateOf(values).widen(metricValues(runs, marginOf+metric.Name))
 	switch {
 	case strings.HasSuffix(metric.Name, "_checked"):
 		e.whole = 1

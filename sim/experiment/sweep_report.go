@@ -27,9 +27,6 @@ func (s Sweep) report(results []*Outcome, base []byte) (*Report, error) {
 	s.addCaveats(r, results)
 	s.addIdenticalRuns(r, results)
 	explainWithheld(r)
-	if s.seeds() > 1 && s.seeds() < 30 {
-		r.AddNote("With fewer than 30 seeds, the intervals of p90 and p99 are unreliable if only some runs have timeouts.")
-	}
 	done := len(finished(results))
 	configs, err := s.configs(base)
 	if err != nil {
@@ -141,31 +138,24 @@ func (s Sweep) addRuns(r *Report, results []*Outcome, shape []Value) (failed int
 // addMeans adds the means over the seeds, with figures of the main ones.
 func (s Sweep) addMeans(r *Report, results []*Outcome, shape []Value) {
 	columns := append(s.axisColumns(), Column{Name: "runs", Doc: "number of seeds averaged"})
+	shape = slices.DeleteFunc(slices.Clone(shape), func(v Value) bool { return strings.HasPrefix(v.Name, marginOf) })
+	var runs [][]Outcome // by setting
+	for all := range slices.Chunk(results, s.seeds()) {
+		runs = append(runs, slices.DeleteFunc(finished(all), func(o Outcome) bool { return o.Stopped }))
+	}
 	estimates := make([][]Estimate, len(shape)) // by metric and setting
-	runs := make([]int, s.settings())
 	for m, v := range shape {
 		columns = append(columns, Column{Name: v.Name, Unit: v.Unit, Doc: v.Doc, Digits: v.Digits})
-		for setting := range s.settings() {
-			var values []float64
-			runs[setting] = 0
-			for _, o := range results[setting*s.seeds() : (setting+1)*s.seeds()] {
-				if o == nil || o.Stopped {
-					continue
-				}
-				runs[setting]++
-				if x := o.Metrics[m].Value; x != nil {
-					values = append(values, *x)
-				}
-			}
-			estimates[m] = append(estimates[m], estimateMetric(v, values))
+		for _, own := range runs {
+			estimates[m] = append(estimates[m], estimateMetric(v, own))
 		}
 	}
 	t := &Table{Name: "means", Title: "Means over the seeds, with 95% confidence intervals", Columns: columns, metrics: true}
-	for setting, n := range runs {
-		if n == 0 {
+	for setting, own := range runs {
+		if len(own) == 0 {
 			continue
 		}
-		cells := append(cellsOf(s.values(setting)), n)
+		cells := append(cellsOf(s.values(setting)), len(own))
 		for m := range shape {
 			cells = append(cells, estimates[m][setting])
 		}
@@ -188,6 +178,16 @@ func (s Sweep) addMeans(r *Report, results []*Outcome, shape []Value) {
 	}
 	s.addTradeOff(r, byName)
 	r.Headline = s.headline(byName)
+}
+
+// metricValues returns a metric's values in those runs that have one.
+func metricValues(runs []Outcome, name string) (values []float64) {
+	for _, o := range runs {
+		if m := slices.IndexFunc(o.Metrics, func(v Value) bool { return v.Name == name }); m >= 0 && o.Metrics[m].Value != nil {
+			values = append(values, *o.Metrics[m].Value)
+		}
+	}
+	return values
 }
 
 // dropEmpty removes the columns that have no number in any row, such as those of operations that the scenario does not
