@@ -45,7 +45,8 @@ type Checker struct {
 	tellers   map[uint64]*teller
 	told      map[source]span
 	keys      map[uint64]*key
-	answers   uint64 // that are judged
+	questions map[question]time.Time // when each was last raised
+	answers   uint64                 // that are judged
 	wrong     uint64
 }
 
@@ -72,6 +73,7 @@ type span struct {
 // key is what is known of a key.
 type key struct {
 	proof.Book
+	before  uint64 // what was reported up to this version time is not known any more
 	heard   time.Time
 	answers uint64 // that are not judged yet
 	drill   bool   // it is made up
@@ -92,6 +94,7 @@ func NewChecker(dir string, processes func() int, remember time.Duration) *Check
 func (c *Checker) forget() {
 	c.number, c.turn, c.newest = rand.Uint64()|1, 0, 0
 	c.tellers, c.told, c.keys = map[uint64]*teller{}, map[source]span{}, map[uint64]*key{}
+	c.questions = map[question]time.Time{}
 }
 
 // Tell is CheckService.Tell.
@@ -137,7 +140,7 @@ func (c *Checker) Tell(m *chordv1.TellRequest) *chordv1.TellResponse {
 		newest = max(newest, lot.GetUntil())
 	}
 	c.newest = newest
-	return &chordv1.TellResponse{Checker: c.number, Turn: c.turn, Found: t.found}
+	return &chordv1.TellResponse{Checker: c.number, Turn: c.turn, Found: t.found, Unexplained: c.unexplained(m.GetLots())}
 }
 
 func noteOf(process uint64, n *chordv1.AnswerNote) proof.Note {
@@ -155,11 +158,10 @@ func (c *Checker) take(from source, name uint64, n proof.Note, drill bool, now t
 		if len(c.keys) >= maxKeys && !drill {
 			return
 		}
-		k = &key{heard: now, drill: drill}
-		before := c.newest // what was told of the key until now is not known any more
+		k = &key{before: c.newest, heard: now, drill: drill}
 		k.Told = func(v proof.Version) bool {
 			s := c.told[source{from.number, from.secret, v.Origin}]
-			return max(s.since, before) < v.Time && v.Time <= s.until
+			return max(s.since, k.before) < v.Time && v.Time <= s.until
 		}
 		c.keys[name] = k
 	}
@@ -169,6 +171,9 @@ func (c *Checker) take(from source, name uint64, n proof.Note, drill bool, now t
 	}
 	if k.Note(n); n.Kind == proof.Seen && !drill {
 		k.answers++
+	}
+	if !drill {
+		c.updateQuestions(question{source{from.number, from.secret, n.Version.Origin}, name, n.Version.Time}, k, &n, now)
 	}
 	k.heard, k.news, k.rests = now, true, false
 }
@@ -200,6 +205,7 @@ func (c *Checker) Run(ctx context.Context, happened func(ctx context.Context, ad
 func (c *Checker) judge(now time.Time) map[uint64]*proof.History {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.closeQuestions(now)
 	var found map[uint64]*proof.History
 	for name, k := range c.keys {
 		if !k.news {

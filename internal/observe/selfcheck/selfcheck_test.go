@@ -186,6 +186,21 @@ func TestWrongAnswers(t *testing.T) {
 			h.read(1, "key", "b", v)
 			h.hear()
 		}, []string{"nowhere at process 1"}},
+		{"a value from nowhere that names an idle server", func(h *house) {
+			h.write(0, "key", "a")
+			time.Sleep(2 * silentFor)
+			v := node.Version{Time: h.newest.Add(1), Origin: 3}
+			h.read(1, "key", "b", v)
+			h.hear()
+		}, []string{"nowhere at process 1"}},
+		{"a value from nowhere that is older than the first write of the server that it names", func(h *house) {
+			h.write(0, "key", "a")
+			h.hear()
+			v := node.Version{Time: h.newest.Add(1), Origin: 3}
+			h.write(2, "key", "c")
+			h.read(1, "key", "b", v)
+			h.hear()
+		}, []string{"nowhere at process 1"}},
 		{"another value than was written", func(h *house) {
 			h.read(1, "key", "b", h.write(0, "key", "a"))
 		}, []string{"nowhere at process 1"}},
@@ -373,6 +388,25 @@ func TestIdleServers(t *testing.T) {
 		}
 		if got := h.found(); len(got) != servers {
 			t.Errorf("got %q, want a violation at each server", got)
+		}
+	})
+}
+
+// The checker's question reaches the named server through other servers.
+func TestIdleServersDenyVersions(t *testing.T) {
+	const servers = 20
+	inHouse(t, servers, func(h *house) {
+		time.Sleep(2 * usedFor * tellEvery)
+		for i := range servers {
+			h.write(0, fmt.Sprint("key", i), "a")
+		}
+		h.hear()
+		for i := range servers {
+			h.read(1, fmt.Sprint("key", i), "b", node.Version{Time: h.newest.Add(1), Origin: uint64(i + 1)})
+		}
+		time.Sleep(time.Minute)
+		if got := h.found(); len(got) != servers {
+			t.Errorf("got %q, want a violation for each server", got)
 		}
 	})
 }

@@ -81,6 +81,7 @@ type lot struct {
 	notes     []*chordv1.AnswerNote
 	telling   bool             // some of them are under way
 	since     uint64           // all versions that are newer are told to the checker; 0: it may miss some
+	removed   uint64           // no newer version has left notes; another checker can be told everything from here on
 	addr      string           // of the checker; empty: not known yet
 	look      uint64           // tick at which it is looked up again
 	usedUntil uint64           // tick
@@ -259,7 +260,7 @@ func (t *Teller) look(ctx context.Context) {
 			l := &t.lots[number]
 			l.active, l.look = true, t.ticks+lookAgain/2+rand.Uint64N(lookAgain)
 			if l.addr != addr {
-				l.addr, l.since = addr, 0
+				l.addr, l.since = addr, l.removed
 			}
 		})
 	}
@@ -297,9 +298,10 @@ func (t *Teller) messages() map[string]*chordv1.TellRequest {
 	until := t.newest
 	t.newest = t.o.Newest()
 	t.ticks++
-	if t.taken.Swap(0) > maxNotes {
+	if t.taken.Swap(0) > maxNotes || until == 0 { // notes were dropped, or the versions of an earlier run are unknown
+		newest := t.o.Newest()
 		for i := range t.lots {
-			t.lots[i].since = 0
+			t.lots[i].since, t.lots[i].removed = newest, newest
 		}
 	}
 	t.forgetCheckers()
@@ -351,8 +353,19 @@ func (t *Teller) forgetCheckers() {
 // forgetOld drops notes that have not been told for too long.
 func (l *lot) forgetOld() {
 	if !l.telling && len(l.notes) > 0 && (len(l.notes) > maxNotes || time.Since(time.UnixMilli(l.notes[0].GetAtMs())).Abs() > maxAge) {
-		l.notes, l.since = nil, 0
+		l.remove(len(l.notes))
+		l.since = l.removed
 	}
+}
+
+// remove removes the first n notes.
+func (l *lot) remove(n int) {
+	for _, note := range l.notes[:n] {
+		if note.GetKind() != uint32(node.NoteSeen) && !note.GetDrill() {
+			l.removed = max(l.removed, note.GetTime())
+		}
+	}
+	l.notes = slices.Clone(l.notes[n:])
 }
 
 // told takes in the answer to a message.
@@ -361,7 +374,10 @@ func (t *Teller) told(addr string, m *chordv1.TellRequest, answer *chordv1.TellR
 	defer t.mu.Unlock()
 	c := t.checkers[addr]
 	c.telling = false
-	same := err == nil && answer.GetChecker() == m.GetChecker() && answer.GetChecker() != 0
+	if err == nil { // first, because a new checker has received this message, but none before
+		c.recovered, c.found, c.answered = m.GetRecovered(), answer.GetFound(), c.told
+		t.hear(addr, answer.GetChecker(), answer.GetTurn())
+	}
 	for _, sent := range m.GetLots() {
 		l := &t.lots[sent.GetNumber()]
 		l.telling = false
@@ -370,19 +386,11 @@ func (t *Teller) told(addr string, m *chordv1.TellRequest, answer *chordv1.TellR
 			continue
 		}
 		l.recordTurn(addr, sent, answer)
-		l.notes = slices.Clone(l.notes[len(sent.GetNotes()):])
-		switch {
-		case !same || l.addr != addr:
-			l.since = 0
-		case l.since == 0: // what gets a newer version from now on is noted later
-			l.since = t.o.Newest()
+		l.remove(len(sent.GetNotes()))
+		if l.addr != addr {
+			l.since = l.removed
 		}
 	}
-	if err != nil {
-		return
-	}
-	c.recovered, c.found, c.answered = m.GetRecovered(), answer.GetFound(), c.told
-	t.hear(addr, answer.GetChecker(), answer.GetTurn())
 }
 
 // hear records that the checker at addr has reached a turn. The caller holds mu.
@@ -392,7 +400,7 @@ func (t *Teller) hear(addr string, checker, turn uint64) {
 		c.number, c.heard = checker, nil
 		for i := range t.lots {
 			if t.lots[i].addr == addr {
-				t.lots[i].since = 0
+				t.lots[i].since = t.lots[i].removed
 			}
 		}
 	}

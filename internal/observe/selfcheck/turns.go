@@ -27,6 +27,8 @@ func (l *lot) recordTurn(addr string, sent *chordv1.Lot, response *chordv1.TellR
 		l.latest = &chordv1.LotTurn{
 			Lot: sent.GetNumber(), Addr: addr, Checker: response.GetChecker(), Turn: response.GetTurn(),
 			AtMs: max(time.Now().UnixMilli(), l.latest.GetAtMs()+1), // it must win although the other's clock was ahead
+
+			Unexplained: response.GetUnexplained(),
 		}
 	}
 }
@@ -75,8 +77,12 @@ func (t *Teller) askNeighbor(ctx context.Context, round int) {
 	defer t.mu.Unlock()
 	for _, turn := range response.GetTurns() {
 		if turn.GetLot() < numbers && compareTurns(turn, t.lots[turn.GetLot()].latest) > 0 {
-			t.lots[turn.GetLot()].latest = turn
+			l := &t.lots[turn.GetLot()]
+			l.latest = turn
 			t.hear(turn.GetAddr(), turn.GetChecker(), turn.GetTurn())
+			if slices.Contains(turn.GetUnexplained(), t.o.Origin) {
+				l.usedUntil = max(l.usedUntil, t.ticks+usedFor)
+			}
 		}
 	}
 }

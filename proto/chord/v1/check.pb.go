@@ -350,11 +350,14 @@ func (x *AnswerNote) GetDrill() bool {
 }
 
 type TellResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Checker       uint64                 `protobuf:"varint,1,opt,name=checker,proto3" json:"checker,omitempty"` // changes whenever the checker restarts; 0 if it accepts no notes at present
-	Turn          uint64                 `protobuf:"varint,2,opt,name=turn,proto3" json:"turn,omitempty"`
-	Found         uint64                 `protobuf:"varint,3,opt,name=found,proto3" json:"found,omitempty"` // number of the caller's drills that the checker has detected
-	Turns         []*LotTurn             `protobuf:"bytes,4,rep,name=turns,proto3" json:"turns,omitempty"`  // oldest first; empty if the caller knows the same ones
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Checker uint64                 `protobuf:"varint,1,opt,name=checker,proto3" json:"checker,omitempty"` // changes whenever the checker restarts; 0 if it accepts no notes at present
+	Turn    uint64                 `protobuf:"varint,2,opt,name=turn,proto3" json:"turn,omitempty"`
+	Found   uint64                 `protobuf:"varint,3,opt,name=found,proto3" json:"found,omitempty"` // number of the caller's drills that the checker has detected
+	Turns   []*LotTurn             `protobuf:"bytes,4,rep,name=turns,proto3" json:"turns,omitempty"`  // oldest first; empty if the caller knows the same ones
+	// Version.origin of the versions in the caller's buckets that were seen, but that the servers they name have neither
+	// reported nor denied
+	Unexplained   []uint64 `protobuf:"fixed64,5,rep,packed,name=unexplained,proto3" json:"unexplained,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -417,6 +420,13 @@ func (x *TellResponse) GetTurns() []*LotTurn {
 	return nil
 }
 
+func (x *TellResponse) GetUnexplained() []uint64 {
+	if x != nil {
+		return x.Unexplained
+	}
+	return nil
+}
+
 // LotTurn is the turn at which a checker last received notes for a bucket. Ring neighbors pass it on to each other.
 type LotTurn struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -424,7 +434,8 @@ type LotTurn struct {
 	Addr          string                 `protobuf:"bytes,2,opt,name=addr,proto3" json:"addr,omitempty"` // of the checker
 	Checker       uint64                 `protobuf:"fixed64,3,opt,name=checker,proto3" json:"checker,omitempty"`
 	Turn          uint64                 `protobuf:"varint,4,opt,name=turn,proto3" json:"turn,omitempty"`
-	AtMs          int64                  `protobuf:"varint,5,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"` // only decides which of two turns is passed on
+	AtMs          int64                  `protobuf:"varint,5,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`           // only decides which of two turns is passed on
+	Unexplained   []uint64               `protobuf:"fixed64,6,rep,packed,name=unexplained,proto3" json:"unexplained,omitempty"` // from the TellResponse; asks the servers with these origins to call the checker
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -492,6 +503,13 @@ func (x *LotTurn) GetAtMs() int64 {
 		return x.AtMs
 	}
 	return 0
+}
+
+func (x *LotTurn) GetUnexplained() []uint64 {
+	if x != nil {
+		return x.Unexplained
+	}
+	return nil
 }
 
 // CheckStatus summarizes the responses that a server has checked since it started. A server checks both its own
@@ -686,18 +704,20 @@ const file_chord_v1_check_proto_rawDesc = "" +
 	"\x05value\x18\v \x01(\x06R\x05value\x12\x18\n" +
 	"\arequest\x18\f \x01(\x06R\arequest\x12\x13\n" +
 	"\x05at_ms\x18\r \x01(\x03R\x04atMs\x12\x14\n" +
-	"\x05drill\x18\x0e \x01(\bR\x05drill\"{\n" +
+	"\x05drill\x18\x0e \x01(\bR\x05drill\"\x9d\x01\n" +
 	"\fTellResponse\x12\x18\n" +
 	"\achecker\x18\x01 \x01(\x04R\achecker\x12\x12\n" +
 	"\x04turn\x18\x02 \x01(\x04R\x04turn\x12\x14\n" +
 	"\x05found\x18\x03 \x01(\x04R\x05found\x12'\n" +
-	"\x05turns\x18\x04 \x03(\v2\x11.chord.v1.LotTurnR\x05turns\"r\n" +
+	"\x05turns\x18\x04 \x03(\v2\x11.chord.v1.LotTurnR\x05turns\x12 \n" +
+	"\vunexplained\x18\x05 \x03(\x06R\vunexplained\"\x94\x01\n" +
 	"\aLotTurn\x12\x10\n" +
 	"\x03lot\x18\x01 \x01(\rR\x03lot\x12\x12\n" +
 	"\x04addr\x18\x02 \x01(\tR\x04addr\x12\x18\n" +
 	"\achecker\x18\x03 \x01(\x06R\achecker\x12\x12\n" +
 	"\x04turn\x18\x04 \x01(\x04R\x04turn\x12\x13\n" +
-	"\x05at_ms\x18\x05 \x01(\x03R\x04atMs\"\xaa\x01\n" +
+	"\x05at_ms\x18\x05 \x01(\x03R\x04atMs\x12 \n" +
+	"\vunexplained\x18\x06 \x03(\x06R\vunexplained\"\xaa\x01\n" +
 	"\vCheckStatus\x12\x18\n" +
 	"\aanswers\x18\x01 \x01(\x04R\aanswers\x12\x12\n" +
 	"\x04keys\x18\x02 \x01(\x04R\x04keys\x12\x14\n" +
