@@ -35,6 +35,26 @@ func TestRevocationReachesAllServers(t *testing.T) {
 	})
 }
 
+// On long links, a server whose next hop hangs needs seconds to find the list's owner and to connect to it.
+func TestRevocationOverLongLinks(t *testing.T) {
+	testtier.FullOnly(t)
+	memnet.Bubble(t, func(t *testing.T) {
+		c := found(t, 16, func() host.Config {
+			cfg := host.DefaultConfig()
+			cfg.VNodes, cfg.Successors, cfg.Gossip = 1, 3, host.Off
+			return cfg
+		})
+		for _, s := range c.servers {
+			s.host.SetDownlink(memnet.Link{Delay: 125 * time.Millisecond})
+		}
+		time.Sleep(3 * time.Minute) // the servers measure the new round trips, and close unused connections
+		for hung := range 3 {
+			c.revoke(fmt.Sprint("client", hung), (hung+1)%len(c.servers), hung)
+			time.Sleep(80 * time.Second)
+		}
+	})
+}
+
 // revoke connects a client to each server, revokes its token at one server, and then cuts off another.
 func (c *cluster) revoke(name string, at, hung int) {
 	token := c.token(access.Grant{Role: access.Client, Name: name, All: access.ReadAll})

@@ -2,10 +2,14 @@ package peers
 
 import (
 	"context"
+	"time"
 
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
 )
+
+// LongestRoundTrip implements self.Links.
+func (rs *routes) LongestRoundTrip() time.Duration { return rs.table.LongestRoundTrip() }
 
 // Revocations implements self.Links.
 func (rs *routes) Revocations(ctx context.Context, addr string) (*chordv1.RevocationsResponse, error) {

@@ -27,6 +27,8 @@ type Links interface {
 	Bridge(ctx context.Context, addr string) (net.Conn, error)
 	// Revocations asks the server at addr for its copy of the revocation list.
 	Revocations(ctx context.Context, addr string) (*chordv1.RevocationsResponse, error)
+	// LongestRoundTrip returns the estimated round trip to the most distant peer.
+	LongestRoundTrip() time.Duration
 	// EnableRelaying lets this server call guests. If it is a guest itself, it starts to register at relays.
 	EnableRelaying(contract.RelayHooks) Relaying
 	// Busy reports that this server takes part in a slow transfer, which may fill its link. It never blocks.

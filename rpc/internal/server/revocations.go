@@ -24,11 +24,16 @@ const revokedKey = access.Reserved + "revoked"
 // its age, so ages do not add up along the way. A server whose next hop fails, or runs an older build, reads the key.
 
 const (
-	// revocationPoll is the age at which a server refreshes its copy of the list. A copy of half that age is refreshed
-	// when another server asks for it, so that the whole tree soon shares one read.
-	revocationPoll = 8 * time.Second
-	// nextHopUntil is the age of its copy up to which a server waits for the next hop. It leaves a second to read the key.
-	nextHopUntil = 9 * time.Second
+	// revokeWithin is the time in which a revocation must take effect.
+	revokeWithin = 10 * time.Second
+	// A copy of the age sharedCopyAge is refreshed when another server asks for it, so that the whole tree soon shares one
+	// read.
+	sharedCopyAge = 3 * time.Second
+	// nextHopTrips is the number of round trips for which a server waits for the next hop. readTrips then remain for the
+	// key. That read may need a lookup and the owner, each on a new connection.
+	nextHopTrips, readTrips = 4, 16
+	// maxRoundTrip limits the round trip with which a server plans, so that its copy gets older than sharedCopyAge.
+	maxRoundTrip = 300 * time.Millisecond
 	// deniedHopPause spares the audit log of a next hop that runs an older build, and so denies the request.
 	deniedHopPause = 10 * time.Minute
 	// firstRevocationPoll is the interval until the first read succeeds. It is short, because tokens may have been
@@ -51,7 +56,7 @@ func (s *Server) syncRevocations() {
 		since := time.Now()
 		recent, err := s.recentRevocations(s.running)
 		if err == nil {
-			pause = revocationPoll
+			pause, _ = s.revocationSchedule()
 		}
 		if !recent.at.IsZero() {
 			since = recent.at
@@ -61,6 +66,17 @@ func (s *Server) syncRevocations() {
 			return
 		}
 	}
+}
+
+// revocationSchedule returns the age at which the server refreshes its copy, and the age up to which it waits for the
+// next hop.
+func (s *Server) revocationSchedule() (poll, nextHopUntil time.Duration) {
+	var roundTrip time.Duration
+	if s.links != nil {
+		roundTrip = min(s.links.LongestRoundTrip(), maxRoundTrip)
+	}
+	nextHopUntil = revokeWithin - max(readTrips*roundTrip, time.Second)
+	return nextHopUntil - max(nextHopTrips*roundTrip, time.Second), nextHopUntil
 }
 
 // recentRevocations returns this server's copy of the list, which it refreshes and applies if necessary.
@@ -74,7 +90,7 @@ func (s *Server) recentRevocations(ctx context.Context) (revocationCopy, error) 
 	}
 	defer s.refreshing.Release(1)
 	now := time.Now()
-	if node.Elapsed(s.revoked.at, now) < revocationPoll/2 {
+	if node.Elapsed(s.revoked.at, now) < sharedCopyAge {
 		return s.revoked, nil
 	}
 	var fresh revocationCopy
@@ -104,6 +120,7 @@ func (s *Server) online(p *process) bool {
 // askNextHop returns the copy of the next server on the way to the list's key. The result is zero if this server has to
 // read the key. The caller holds s.refreshing.
 func (s *Server) askNextHop(ctx context.Context, p *process) revocationCopy {
+	_, nextHopUntil := s.revocationSchedule()
 	left := nextHopUntil - node.Elapsed(s.revoked.at, time.Now())
 	if s.links == nil || left <= 0 || time.Since(s.hopDenied) < deniedHopPause {
 		return revocationCopy{}
@@ -151,7 +168,7 @@ func (r revocationService) Revocations(ctx context.Context, _ *chordv1.Revocatio
 // readRevocations returns the ring's revocation list, and the result of the read for use in a compare-and-set.
 // A peer that works offline reads its own copy, which may be newer than the list that it has last polled.
 func (s *Server) readRevocations(ctx context.Context, p *process) (list []access.Revocation, r node.Result, err error) {
-	ctx, cancel := s.bounded(ctx, uint32(revocationPoll.Milliseconds()))
+	ctx, cancel := s.bounded(ctx, uint32(revokeWithin.Milliseconds()))
 	defer cancel()
 	r, err = s.doForClient(ctx, p, node.Op{Kind: node.OpGet, Key: []byte(revokedKey)})
 	if err != nil || !r.Found {
