@@ -5,22 +5,24 @@ import (
 	"errors"
 	"net"
 	"runtime"
+	"sync/atomic"
 	"time"
 
+	"github.com/chordkv/chord/internal/contract/lateness"
 	"github.com/chordkv/chord/rpc/internal/rawio"
 )
 
 // A handshake costs as much CPU time as hundreds of calls. A server that is short of CPU and begins a hundred of them
 // finishes none in time, stops answering its peers meanwhile, and then begins them all again. Attempts to connect
-// therefore take turns, and an attempt is given up only if the peer is silent.
+// therefore take turns, and an attempt is given up only if the peer is silent. Attempts that merely wait for the
+// network, as in a partition, must not hold up others, because the wait for a turn delays failure detection.
 //
 // An attempt lasts until its context ends. gRPC cancels that context as soon as the handshake is complete.
 
 const (
 	// maxAttempts is the number of turns.
 	maxAttempts = 8
-	// An attempt keeps its turn for minTurn, and up to maxTurn while the server runs late. On a punctual server, a longer
-	// attempt is waiting for the network, and must not hold up the attempts for other peers.
+	// An attempt keeps its turn for minTurn, and up to maxTurn while the server runs late.
 	minTurn, maxTurn = 25 * time.Millisecond, time.Second
 	// queuedGraceFactor multiplies the wait for a turn. The grace is renewed only whenever that wait has doubled, and must
 	// also cover the handshake that follows.
@@ -67,11 +69,13 @@ func (p *liveness) attempt(ctx context.Context, addr string, unacknowledged time
 
 // connectFor opens a tracked connection that breaks when written data stays unacknowledged for the given time.
 func (p *liveness) connectFor(ctx context.Context, addr string, unacknowledged time.Duration) (*countedConn, error) {
+	var connected atomic.Bool
 	if p.turns != nil {
-		if err := p.awaitTurn(ctx); err != nil {
-			return nil, err
+		if taken := p.awaitTurn(ctx); taken {
+			go p.holdTurn(ctx, &connected)
+		} else if ctx.Err() != nil {
+			return nil, ctx.Err()
 		}
-		go p.holdTurn(ctx)
 	}
 	dial := p.dial
 	if dial == nil {
@@ -83,42 +87,54 @@ func (p *liveness) connectFor(ctx context.Context, addr string, unacknowledged t
 	if err != nil {
 		return nil, err
 	}
+	connected.Store(true)
 	if err := LimitUnacknowledged(conn, unacknowledged); err != nil {
 		return nil, errors.Join(err, conn.Close())
 	}
 	return p.count(rawio.Wrap(conn)), nil
 }
 
-// awaitTurn takes a turn, in order of arrival. The peer has not been asked anything yet, so it gets grace meanwhile.
-func (p *liveness) awaitTurn(ctx context.Context) error {
+// awaitTurn takes a turn, in order of arrival. The peer has not been asked anything yet, so it gets grace meanwhile. The
+// wait ends without a turn if ctx ends, or if the server proves to have CPU time to spare.
+func (p *liveness) awaitTurn(ctx context.Context) (taken bool) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
-		for began, pause := time.Now(), 2*minTurn; sleep(ctx, pause); pause = min(time.Since(began), maxTurn) {
+		defer cancel()
+		for began, pause := time.Now(), 2*minTurn; ; pause = min(time.Since(began), maxTurn) {
+			late := oversleeps(ctx, pause)
+			if ctx.Err() != nil || !late && p.lateness.Grace("") < lateness.MinWarning {
+				return
+			}
 			p.excuse(queuedGraceFactor * time.Since(began))
 		}
 	}()
 	select {
 	case p.turns <- struct{}{}:
-		return nil
+		return true
 	case <-ctx.Done():
-		return ctx.Err()
+		return false
 	}
 }
 
 // holdTurn frees a turn when its attempt has ended, or no longer competes for the server's CPU time.
-func (p *liveness) holdTurn(ctx context.Context) {
+func (p *liveness) holdTurn(ctx context.Context, connected *atomic.Bool) {
 	defer func() { <-p.turns }()
-	for end := time.Now().Add(maxTurn); time.Now().Before(end); {
-		began := time.Now()
-		if !sleep(ctx, minTurn) {
-			return
-		}
-		runtime.Gosched() // a timer's goroutine would otherwise run ahead of the handshakes
-		if time.Since(began) < 2*minTurn && p.lateness.Grace("") == 0 {
+	for end := time.Now().Add(maxTurn); ctx.Err() == nil && time.Now().Before(end); {
+		late := oversleeps(ctx, minTurn)
+		if !late && (!connected.Load() || p.lateness.Grace("") == 0) {
 			return
 		}
 	}
+}
+
+// oversleeps waits for d, and reports whether the server was short of CPU time at the end.
+func oversleeps(ctx context.Context, d time.Duration) bool {
+	began := time.Now()
+	if sleep(ctx, d) {
+		runtime.Gosched() // a timer's goroutine would otherwise run ahead of the handshakes
+	}
+	return time.Since(began) >= d+minTurn
 }
 
 // watchHandshake resets conn if nothing arrives on it for connectTimeout before ctx ends. It counts intervals instead of

@@ -32,32 +32,51 @@ func (e *excuses) Grace(peer string) time.Duration {
 	return time.Duration(max(e.own.Load(), e.heard.Load()))
 }
 
-// Each of 40 attempts takes half a second. A late server makes maxAttempts at a time, and a punctual one hardly waits.
+// Only handshakes that compete for a late server's CPU time make other attempts wait. Otherwise, as in a partition,
+// no peer gets more grace than the server's lateness explains.
 func TestAttemptsTakeTurns(t *testing.T) {
 	const attempts, each = 5 * maxAttempts, 500 * time.Millisecond
-	for grace, want := range map[time.Duration]time.Duration{time.Second: 5 * each, 0: 4*minTurn + each} {
+	for name, test := range map[string]struct {
+		own, want   time.Duration
+		partitioned bool
+	}{
+		"late":                       {time.Second, 5 * each, false},
+		"punctual":                   {0, 2*minTurn + each, false},
+		"punctual, partitioned":      {0, 2*minTurn + each, true},
+		"slightly late, partitioned": {10 * time.Millisecond, 2*minTurn + each, true},
+		"late, partitioned":          {time.Second, 4*minTurn + each, true},
+	} {
 		raced.Bubble(t, func(t *testing.T) {
 			turns, began := NewTurns(), time.Now()
 			var all sync.WaitGroup
 			for range attempts {
 				signal := new(excuses)
-				signal.own.Store(int64(grace))
+				signal.own.Store(int64(test.own))
 				p := &liveness{addr: "peer", lateness: signal, turns: turns, dial: func(context.Context, string) (net.Conn, error) {
 					if waited := time.Since(began); waited > 2*minTurn && signal.Grace("peer") < waited {
-						t.Errorf("after a wait of %v, the peer has a grace of only %v", waited, signal.Grace("peer"))
+						t.Errorf("%s: after a wait of %v, the peer has a grace of only %v", name, waited, signal.Grace("peer"))
 					}
-					time.Sleep(each)
-					return nil, io.EOF
+					if test.partitioned {
+						time.Sleep(each)
+						return nil, io.EOF
+					}
+					conn, _ := net.Pipe()
+					return conn, nil
 				}}
 				all.Go(func() {
 					ctx, cancel := context.WithCancel(t.Context())
 					defer cancel()
-					_, _ = p.connect(ctx, "peer")
+					if _, err := p.connectFor(ctx, "peer", keepaliveTimeout); err == nil {
+						time.Sleep(each) // the handshake
+					}
+					if got := signal.Grace("peer"); (test.partitioned || test.own == 0) && got != test.own {
+						t.Errorf("%s: the peer has a grace of %v, want %v", name, got, test.own)
+					}
 				})
 			}
 			all.Wait()
-			if took := time.Since(began); took != want {
-				t.Errorf("with a grace of %v, the attempts took %v, want %v", grace, took, want)
+			if took := time.Since(began); took != test.want {
+				t.Errorf("%s: the attempts took %v, want %v", name, took, test.want)
 			}
 		})
 	}
