@@ -2,6 +2,7 @@ package reach_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -33,6 +34,36 @@ func TestProbesBackOffUnderLoad(t *testing.T) {
 	n.callFor("a", 2*timeout)
 	if got, want := n.Route("a"), (reach.Route{State: reach.Bridged, Via: "b"}); got != want {
 		t.Errorf("got the route %v, want %v", got, want)
+	}
+}
+
+// In a large ring, links that are cut together are bridged as soon as a single one, whatever their length and bridge.
+func TestManyCutLinksAreBridgedOnTime(t *testing.T) {
+	for _, test := range []struct {
+		roundTrip, probe time.Duration
+		cut, want        string
+	}{
+		{roundTrip: ms, probe: 7 * ms, want: "d"},
+		{roundTrip: ms, probe: 7 * ms, cut: "defghijklm", want: "n"},
+		{roundTrip: 100 * ms, probe: 700 * ms, want: "d"},
+	} {
+		n := newNetwork(t, test.roundTrip)
+		n.bridges, n.handshake = strings.Split("defghijklmn", ""), test.probe-test.roundTrip
+		for i := range 20 {
+			n.Answered(fmt.Sprint("other", i), test.roundTrip)
+		}
+		for _, peer := range members {
+			for _, bridge := range append(strings.Split(test.cut, ""), "") {
+				n.silent[path{peer, bridge}] = true
+			}
+			n.call(peer)
+		}
+		n.run(8 * max(50*ms, test.roundTrip*3/2))
+		for _, peer := range members {
+			if got := n.Route(peer); got != via(test.want) {
+				t.Errorf("%+v: got the route %v to %s, want %v", test, got, peer, via(test.want))
+			}
+		}
 	}
 }
 

@@ -35,9 +35,9 @@ type congestion struct {
 	ended           time.Duration // when the latest silence ended
 	firstOverlap    time.Duration // when the first of the recent overlaps of two silences was seen; 0 if none was
 
-	// A burst of load makes many peers silent well before any measurement shows it. In a large ring, the search for one
-	// peer therefore makes the Table back off for all others, for searchingFor.
+	// The latest search; see Table.suspectsBurst.
 	searched      *peer
+	search        *search
 	searchedUntil time.Duration
 }
 
@@ -101,9 +101,20 @@ func (t *Table) graceStep(p *peer) time.Duration { return t.net.Grace(p.addr) / 
 
 // backsOff reports whether load is a likely cause of p's silence, so that probes must add as little to it as possible.
 func (t *Table) backsOff(p *peer) bool {
+	return t.suspectsBurst(p) || t.congested() || t.net.Grace(p.addr) >= lateness.MinWarning
+}
+
+// suspectsBurst reports whether another peer has just been silent too. A burst of load makes many peers silent well before
+// any measurement shows it, so in a large ring, one search postpones and narrows the next ones. That must not delay a
+// bridge. It therefore ends when the search has found a cut link, and does not apply to a distant peer, for which a late
+// search would end after the verdict.
+func (t *Table) suspectsBurst(p *peer) bool {
 	c := &t.congestion
-	searching := t.manyPeers() && c.searched != p && t.net.Now() < c.searchedUntil
-	return searching || t.congested() || t.net.Grace(p.addr) >= lateness.MinWarning
+	if !t.manyPeers() || c.searched == p || t.net.Now() >= c.searchedUntil {
+		return false
+	}
+	cutLink := c.search.found && !c.search.alive
+	return !cutLink && p.roundTrip <= localRoundTrip
 }
 
 // manyPeers reports whether the ring is so large that the searches of all its servers can overload it by themselves.

@@ -16,6 +16,7 @@ type network struct {
 	now       time.Duration
 	timers    []timer
 	roundTrip time.Duration
+	handshake time.Duration // how much longer a probe takes than a check
 	grace     time.Duration
 	bridges   []string
 	arbitrary bool
@@ -85,6 +86,10 @@ func (n *network) Probe(peer, via string, timeout time.Duration, done func(reach
 	}
 	if n.blocked[path{peer, via}] {
 		n.After(timeout, func() { done(reach.NoAnswer) })
+		return
+	}
+	if n.handshake > 0 {
+		n.After(n.handshake, func() { n.Check(peer, via, timeout, done) })
 		return
 	}
 	n.Check(peer, via, timeout, done)

@@ -96,7 +96,8 @@ func (t *Table) countStep(p *peer, late, paused bool) {
 		return
 	case s.steps >= t.searchStep(p) && s.search == nil:
 		t.startSearch(p)
-		t.congestion.searched, t.congestion.searchedUntil = p, t.net.Now()+searchingFor
+		c := &t.congestion
+		c.searched, c.search, c.searchedUntil = p, s.search, t.net.Now()+searchingFor
 	case s.steps == t.pingStep(p):
 		t.net.Ping(p.addr)
 	}
