@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/chordkv/chord/internal/base/pace"
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/dataformat"
 	"github.com/chordkv/chord/internal/dataformat/redo"
@@ -124,9 +125,7 @@ func (a *app) switchFormat(ctx context.Context, c adminConn, want int, began tim
 				Hint:    `The switch continues. It needs all servers, so start those that are down. Check the progress with "chord data-format".`,
 			}
 		}
-		select {
-		case <-time.After(formatPoll):
-		case <-ctx.Done():
+		if pace.Sleep(ctx, formatPoll) != nil {
 			return nil, context.Cause(ctx)
 		}
 		state, err = a.askFormat(ctx, c, 0)

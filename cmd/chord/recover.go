@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chordkv/chord/internal/base/pace"
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/contract/forced"
 	"github.com/chordkv/chord/internal/observe/dash"
@@ -212,9 +213,7 @@ func (a *app) recoverJoiners(ctx context.Context, entry adminConn, within ring.A
 	var view doctor.View
 	electing := func(p doctor.Process) bool { return p.Ready && p.Replication != nil && p.Replication.Ownerless > 0 }
 	for deadline, again := time.Now().Add(wait), true; again; {
-		select {
-		case <-time.After(quorumLossDelay):
-		case <-ctx.Done():
+		if pace.Sleep(ctx, quorumLossDelay) != nil {
 			return context.Cause(ctx)
 		}
 		view = a.examineRing(ctx, entry)

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"github.com/chordkv/chord/internal/base/pace"
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/observe/dash"
 )
@@ -107,7 +108,7 @@ func (a *app) followTop(ctx context.Context, c client, addrs []string, o topOpti
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	discovery.Go(func() { // in the background, because servers that hang make it take seconds
-		for pause(ctx, topDiscovery) {
+		for pace.Sleep(ctx, topDiscovery) == nil {
 			if view, err := dash.Collect(ctx, slices.Concat(a.globals.servers, *known.Load()), c); err == nil {
 				found := dash.TopAddrs(view)
 				known.Store(&found)
@@ -122,18 +123,8 @@ func (a *app) followTop(ctx context.Context, c client, addrs []string, o topOpti
 		_, height, _ := term.GetSize(int(os.Stdout.Fd())) // 0 if unknown
 		lines := topLines(top, o.limit, height-1, a.StyleFor(true))
 		frame := first + beginFrame + clearLine + strings.Join(lines, "\n"+clearLine) + "\n" + endFrame
-		if _, err := io.WriteString(a.Stdout, frame); err != nil || !pause(ctx, o.interval) {
+		if _, err := io.WriteString(a.Stdout, frame); err != nil || pace.Sleep(ctx, o.interval) != nil {
 			return err
 		}
-	}
-}
-
-// pause waits for a time, and reports false if ctx ends first.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }

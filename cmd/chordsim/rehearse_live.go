@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/chordkv/chord/cmd/internal/connect"
+	"github.com/chordkv/chord/internal/base/pace"
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/observe/survey"
 	"github.com/chordkv/chord/rpc"
@@ -96,9 +97,7 @@ func readLive(ctx context.Context, client survey.Client, entries []string) (*reh
 	if o.Earlier, err = found.Usage(ctx, client); err != nil {
 		return nil, err
 	}
-	select {
-	case <-time.After(loadWindow):
-	case <-ctx.Done():
+	if pace.Sleep(ctx, loadWindow) != nil {
 		return nil, context.Cause(ctx)
 	}
 	if o.Later, err = found.Details(ctx, client); err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/chordkv/chord/internal/base/pace"
 	"github.com/chordkv/chord/internal/base/platform"
 	"github.com/chordkv/chord/internal/host/address"
 	"github.com/chordkv/chord/internal/host/datadir"
@@ -241,7 +242,7 @@ func (s *secretSource) fetchSecrets(ctx context.Context) ([]access.Secret, error
 		s.throttle.Do("enter", func() {
 			s.log.Info().Err(err).Strs("join", seeds).Msg("cannot authenticate with the ring yet; retrying")
 		})
-		if !sleepFor(ctx, enterRetry) {
+		if pace.Sleep(ctx, enterRetry) != nil {
 			return nil, fmt.Errorf("no member of the ring accepted this server's join token; check that a server runs at the --join address, and that no firewall or NAT blocks its port (from its own network, try its local address): %w", err)
 		}
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/chordkv/chord/internal/base/connlimit"
+	"github.com/chordkv/chord/internal/base/pace"
 	"github.com/chordkv/chord/internal/base/platform"
 	"github.com/chordkv/chord/internal/dataformat"
 	"github.com/chordkv/chord/internal/host/telemetry"
@@ -219,7 +220,7 @@ func watchMemory(ctx context.Context, capacity *store.Capacity, log zerolog.Logg
 		return
 	}
 	var lastFreed time.Time
-	for pause := memoryInterval; sleepFor(ctx, pause); {
+	for pause := memoryInterval; pace.Sleep(ctx, pause) == nil; {
 		info, err := machine.Meminfo()
 		if err != nil {
 			return

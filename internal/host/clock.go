@@ -9,6 +9,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/chordkv/chord/internal/base/pace"
 	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/host/telemetry"
 	"github.com/chordkv/chord/node"
@@ -24,12 +25,7 @@ type timekeeper struct {
 
 func newTimekeeper(machine node.Steadier, most time.Duration) timekeeper {
 	asked := make(chan struct{}, 1)
-	return timekeeper{most: most, asked: asked, Timekeeper: node.NewTimekeeper(machine, most, func() {
-		select {
-		case asked <- struct{}{}:
-		default: // a comparison is due already
-		}
-	})}
+	return timekeeper{most: most, asked: asked, Timekeeper: node.NewTimekeeper(machine, most, func() { pace.Wake(asked) })}
 }
 
 // clockWatch has the clock of the machine compared with those of other processes, now and then and as soon as it has

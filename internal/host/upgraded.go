@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/base/pace"
 	"github.com/chordkv/chord/internal/dataformat"
 	"github.com/chordkv/chord/internal/dataformat/keyspace"
 	"github.com/chordkv/chord/internal/dataformat/redo"
@@ -182,7 +183,7 @@ func (d formatDrain) findOversized(ctx context.Context) (clean bool, refusal str
 	}
 	// Such a read can return while the last commit of its transaction is in flight. Also, the page of an element that
 	// the user has just removed stays for a moment.
-	if !sleepFor(ctx, d.local.Config.ReplicaTimeout+collection.ReaderGrace) {
+	if pace.Sleep(ctx, d.local.Config.ReplicaTimeout+collection.ReaderGrace) != nil {
 		return false, "", ctx.Err()
 	}
 	clean = true

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chordkv/chord/internal/base/pace"
 	"github.com/chordkv/chord/internal/clienterr"
 	"github.com/chordkv/chord/internal/contract/forced"
 	"github.com/chordkv/chord/node"
@@ -274,10 +275,8 @@ func (l *Lock) renew(until time.Time) {
 	expiry := time.AfterFunc(time.Until(until), func() { depose(errors.New("it was not renewed in time")) })
 	defer expiry.Stop()
 	for pause := l.lease / 5; ; {
-		select {
-		case <-l.ctx.Done():
+		if pace.Sleep(l.ctx, pause) != nil {
 			return
-		case <-time.After(pause):
 		}
 		switch until, err := l.renewOnce(); {
 		case err == nil:

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chordkv/chord/internal/base/pace"
 	"github.com/chordkv/chord/internal/clienterr"
 	"github.com/chordkv/chord/node"
 )
@@ -109,11 +110,11 @@ type fakeClient struct {
 
 func (c *fakeClient) call(ctx context.Context, ops ...node.Op) (rec fakeRecord, err error) {
 	last := ops[len(ops)-1]
-	if !sleep(ctx, fakeLatency+c.ring.random(fakeLatency)) {
+	if !pace.Pause(ctx, fakeLatency+c.ring.random(fakeLatency), nil) {
 		return rec, ctx.Err()
 	}
 	if c.cut.Load() {
-		sleep(ctx, fakeTimeout)
+		pace.Pause(ctx, fakeTimeout, nil)
 		return rec, fmt.Errorf("%w: cut off", clienterr.ErrUnavailable)
 	}
 	if intercept := c.intercept.Load(); intercept != nil {
@@ -125,7 +126,7 @@ func (c *fakeClient) call(ctx context.Context, ops ...node.Op) (rec fakeRecord, 
 		time.Sleep(c.ring.queue(string(ops[0].Key)))
 	}
 	rec, err = c.ring.apply(ops...)
-	if !sleep(ctx, fakeLatency) {
+	if !pace.Pause(ctx, fakeLatency, nil) {
 		return fakeRecord{}, fmt.Errorf("%w: %w", node.ErrUnknown, ctx.Err())
 	}
 	return rec, err
@@ -150,7 +151,7 @@ func (c *fakeClient) Watch(ctx context.Context, key string, changed func()) {
 		c.ring.mu.Lock()
 		written := c.ring.written(key).next()
 		c.ring.mu.Unlock()
-		sleep(ctx, fakeLatency)
+		pace.Pause(ctx, fakeLatency, nil)
 		if !c.cut.Load() && !c.deafWatch.Load() {
 			changed()
 		}

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chordkv/chord/internal/base/pace"
 	"github.com/chordkv/chord/internal/clienterr"
 	"github.com/chordkv/chord/internal/lock"
 	"github.com/chordkv/chord/node"
@@ -66,7 +67,7 @@ func (m *member[S]) hold(assigned context.Context, index int) {
 		}
 		started := time.Now()
 		m.own(assigned, &Shard{index: index, fence: token, store: m.store, fenceKey: c.key})
-		sleep(assigned, restartInterval-time.Since(started))
+		pace.Pause(assigned, restartInterval-time.Since(started), nil)
 	}
 	if c.replaces != nil {
 		c.poll(m.ctx, c.release)
@@ -96,7 +97,7 @@ func (c *shardClaim[S]) poll(ctx context.Context, step func() (done bool, err er
 		if done && err == nil {
 			return
 		}
-		sleep(ctx, pause)
+		pace.Pause(ctx, pause, nil)
 	}
 }
 

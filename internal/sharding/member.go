@@ -12,6 +12,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/chordkv/chord/internal/base/pace"
 	"github.com/chordkv/chord/internal/clienterr"
 	"github.com/chordkv/chord/internal/dataformat/shardtable"
 	"github.com/chordkv/chord/internal/lock"
@@ -36,7 +37,7 @@ func (s *Service[S]) Serve(ctx context.Context, addr string, lease time.Duration
 		run = func(ctx context.Context, _ S) { <-ctx.Done() }
 	}
 	call := &serveCall[S]{idPrefix: rand.Text()[:idPrefixLength], addr: addr, lease: lease, run: run}
-	for active := ctx.Err() == nil; active; active = sleep(ctx, retryPause) {
+	for active := ctx.Err() == nil; active; active = pace.Pause(ctx, retryPause, nil) {
 		if s.ctx.Err() != nil {
 			return s.wrap(context.Cause(s.ctx))
 		}
@@ -103,7 +104,7 @@ func (m *member[S]) register(stay context.Context) {
 	joining, cancel := context.WithCancel(m.ctx)
 	defer cancel()
 	defer context.AfterFunc(stay, cancel)()
-	for active := true; active; active = sleep(joining, min(m.lease/20, tablePoll)) {
+	for active := true; active; active = pace.Pause(joining, min(m.lease/20, tablePoll), nil) {
 		if m.view.Load().Index(m.id) >= 0 {
 			continue
 		}
@@ -271,7 +272,7 @@ func (m *member[S]) acquireLease(ctx context.Context) error {
 func (m *member[S]) renewLease() {
 	expiry := time.AfterFunc(time.Until(*m.validUntil.Load()), func() { m.end(errLeaseLate) })
 	defer expiry.Stop()
-	for pause := m.lease / 5; sleep(m.ctx, pause); {
+	for pause := m.lease / 5; pace.Pause(m.ctx, pause, nil); {
 		until := lock.LeaseDeadline(m.lease)
 		_, _, err := m.store.Do(m.ctx, node.Op{Kind: node.OpTouch, Key: []byte(m.leaseKey(m.id)), TTL: m.lease})
 		switch {
@@ -307,7 +308,7 @@ func (m *member[S]) hasEnded(id string) bool {
 // monitor removes crashed members from the table, until the membership ends. Each member checks only a few others, so
 // the load on the ring grows linearly with the number of members.
 func (m *member[S]) monitor() {
-	for sleep(m.ctx, min(m.lease/20, maxMonitorPause)) {
+	for pace.Pause(m.ctx, min(m.lease/20, maxMonitorPause), nil) {
 		v := m.view.Load()
 		own := v.Index(m.id)
 		if own < 0 {

@@ -181,15 +181,6 @@ func permanent(err error) bool {
 	return unusable || stranger || is(rpc.ErrClosed) || is(access.ErrLogin) || is(access.ErrDenied) || is(clienterr.ErrWrongType) || is(node.ErrInvalid)
 }
 
-// sleep waits for d, and reports whether ctx is still active.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err() == nil
-}
-
 // broadcast wakes all goroutines that wait for a change. The zero value is ready to use.
 type broadcast struct{ waiting atomic.Pointer[chan struct{}] }
 

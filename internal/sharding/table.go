@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/chordkv/chord/internal/base/pace"
 	"github.com/chordkv/chord/internal/clienterr"
 	"github.com/chordkv/chord/internal/dataformat/shardtable"
 	"github.com/chordkv/chord/node"
@@ -46,17 +47,12 @@ func (s *Service[S]) followTable() {
 
 // watchTable tells followTable about changes without the delay of polling.
 func (s *Service[S]) watchTable() {
-	for active := true; active; active = sleep(s.ctx, tablePoll) {
+	for active := true; active; active = pace.Pause(s.ctx, tablePoll, nil) {
 		s.store.Watch(s.ctx, s.tableKey(), s.markStale) // followTable finds out whether an error is permanent
 	}
 }
 
-func (s *Service[S]) markStale() {
-	select {
-	case s.stale <- struct{}{}:
-	default:
-	}
-}
+func (s *Service[S]) markStale() { pace.Wake(s.stale) }
 
 func (s *Service[S]) refreshIfChanged(ctx context.Context) error {
 	version, err := s.version(ctx, s.tableKey())
@@ -113,7 +109,7 @@ func (s *Service[S]) updateTable(ctx context.Context, change func(*shardtable.Ta
 		if err == nil || permanent(err) {
 			return err
 		}
-		if !sleep(ctx, rand.N(backoff)) {
+		if !pace.Pause(ctx, rand.N(backoff), nil) {
 			return err
 		}
 	}

@@ -88,7 +88,6 @@
 //   - keycache: the cache of versions and records, with its policies for eviction and growth.
 //   - diskfs: the file systems between Pebble and the disk, which handle full, slow and failing disks.
 //   - pebblefile: everything that parses Pebble's private files: verification, rescue and direct reads.
-//   - pace: the waits of background work.
 //
 // # Files
 //

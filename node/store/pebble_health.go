@@ -10,6 +10,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/chordkv/chord/internal/base/pace"
 	"github.com/chordkv/chord/node/kv"
 )
 
@@ -81,10 +82,7 @@ func (s *syncs) judge(took time.Duration) {
 		return
 	}
 	s.isSlow = true
-	select {
-	case s.slowed <- struct{}{}:
-	default:
-	}
+	pace.Wake(s.slowed)
 }
 
 // time runs a sync and records its latency.
@@ -126,10 +124,8 @@ func (p *Pebble) probeDisk(ctx context.Context) {
 			p.opts.Log.Warn().Str("dir", p.dir).Dur("sync", p.syncs.slow()).Msg("the disk is slow, so this server will offer its key ranges to other servers")
 		}
 		for quick := 0; quick < quickProbes; {
-			select {
-			case <-ctx.Done():
+			if pace.Sleep(ctx, probeEvery) != nil {
 				return
-			case <-time.After(probeEvery):
 			}
 			began := p.syncs.clock.start()
 			_ = p.syncLog() // has reported any failure

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chordkv/chord/internal/base/pace"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
 )
@@ -145,14 +146,7 @@ func (b *Bus) run() {
 }
 
 // pause waits until the next look at the neighbors, and reports whether the Bus is still open.
-func (b *Bus) pause() (open bool) {
-	select {
-	case <-time.After(look):
-		return true
-	case <-b.life.Done():
-		return false
-	}
-}
+func (b *Bus) pause() (open bool) { return pace.Pause(b.life, look, nil) }
 
 // checkAll is one round of run. It reports whether another must follow.
 func (b *Bus) checkAll(neighbors []string) (awake bool) {

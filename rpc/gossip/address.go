@@ -13,6 +13,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/chordkv/chord/internal/base/network"
+	"github.com/chordkv/chord/internal/base/pace"
 )
 
 // Members know each other by IP address, and memberlist cannot change its own. If the advertised name resolves to a new
@@ -73,10 +74,8 @@ func (l *Listener) receivesAt(ip netip.Addr) bool {
 func (g *Gossip) followName(ctx context.Context, cfg Config, log zerolog.Logger) {
 	rejoins := 0
 	for tick := 1; ; tick++ {
-		select {
-		case <-ctx.Done():
+		if pace.Sleep(ctx, cfg.ProbeInterval) != nil {
 			return
-		case <-time.After(cfg.ProbeInterval):
 		}
 		// An address of this machine is kept, because another DNS cache may still have the stale answer.
 		if old := g.listener.member.Load().advertise; tick%resolveTicks == 0 && !g.listener.receivesAt(old.Addr()) {

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chordkv/chord/internal/base/pace"
 	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/load"
 	"github.com/chordkv/chord/internal/redis"
@@ -355,12 +356,7 @@ func (x *dispatch) pause() bool {
 	if deadline, ok := x.ctx.Deadline(); ok && time.Until(deadline) < memoryWait {
 		return false
 	}
-	select {
-	case <-time.After(memoryPause):
-		return true
-	case <-x.ctx.Done():
-		return false
-	}
+	return pace.Pause(x.ctx, memoryPause, nil)
 }
 
 // decodeResult decodes the reply to a program with that many steps. It gives failures the classes of door.FailureOf.

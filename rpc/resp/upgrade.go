@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/chordkv/chord/internal/base/pace"
 	"github.com/chordkv/chord/internal/redis"
 )
 
@@ -28,9 +29,7 @@ func (d *Door) checkUpgraded(ctx context.Context, feature string) error {
 		case len(old) > 1:
 			return redis.Error("ERR " + refusal + "; the servers " + strings.Join(old, ", ") + " are too old")
 		}
-		select {
-		case <-time.After(upgradePoll):
-		case <-ctx.Done():
+		if pace.Sleep(ctx, upgradePoll) != nil {
 			return redis.Error("UNAVAILABLE " + refusal + ", and some servers have not reported their release yet; nothing was applied")
 		}
 	}

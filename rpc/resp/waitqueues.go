@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/base/deadline"
+	"github.com/chordkv/chord/internal/base/pace"
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
@@ -105,12 +106,7 @@ type waiter struct {
 	err      error
 }
 
-func (w *waiter) signal() {
-	select {
-	case w.wake <- struct{}{}:
-	default: // it is about to look
-	}
-}
+func (w *waiter) signal() { pace.Wake(w.wake) }
 
 // first returns the first client that waits for the key's current type, or for any type if the key does not exist. Of a
 // stream, it returns the first untried client.

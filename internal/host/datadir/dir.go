@@ -16,6 +16,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/chordkv/chord/internal/base/pace"
 	"github.com/chordkv/chord/internal/base/platform"
 	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/host/archive"
@@ -320,14 +321,7 @@ func isDeleted(path string) bool {
 
 // WatchIdentity rewrites a deleted chord.json from memory, because the server could not restart without that file.
 func (d *Dir) WatchIdentity(ctx context.Context) {
-	ticker := time.NewTicker(identityCheckInterval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-		}
+	for range pace.Every(ctx, identityCheckInterval) {
 		err := d.rewriteDeletedIdentity()
 		d.identityDeleted.Store(err != nil)
 		if err != nil {

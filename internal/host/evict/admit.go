@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/chordkv/chord/internal/base/pace"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 )
@@ -87,7 +88,7 @@ func (c *Cache) decideNow(cl *claim, key []byte) (ok bool) {
 	}
 	if rule := c.server.Placement(); rule == ring.Unplaced || !contains(cl.db.ownedArcs(), rule.Of(key)) {
 		// Either the server will reject the operation because it is not the owner, or it has just been elected.
-		signal(c.ownership)
+		pace.Wake(c.ownership)
 		cl.decision = decision{}
 		return true
 	}

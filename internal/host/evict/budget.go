@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/base/errlike"
+	"github.com/chordkv/chord/internal/base/pace"
 	"github.com/chordkv/chord/node"
 )
 
@@ -166,7 +167,7 @@ func (b *budget) wait(ctx context.Context, r request) decision {
 	b.waiting = append(b.waiting, w)
 	b.admitWaiting()
 	b.mu.Unlock()
-	signal(b.pressure)
+	pace.Wake(b.pressure)
 	b.memory.pressed()
 	select {
 	case d := <-w.done:
@@ -251,7 +252,7 @@ func (b *budget) tight() bool {
 func (b *budget) grew() {
 	b.unstored.Store(0)
 	if b.active.Load() && b.tight() {
-		signal(b.pressure)
+		pace.Wake(b.pressure)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/chordkv/chord/internal/base/pace"
 	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
@@ -154,7 +155,7 @@ func (c *Cache) Run(ctx context.Context) {
 			c.memory.approach(c.peers.smallestLimit(c.store.Stats().MemoryLimit))
 		}
 		c.adjust()
-		if !pause(ctx, tick, c.ownership) {
+		if !pace.Pause(ctx, tick, c.ownership) {
 			break
 		}
 	}
@@ -210,22 +211,4 @@ func (c *Cache) Bound(db int) (door.Bound, bool) {
 
 func contains(arcs []ring.Arc, place ring.ID) bool {
 	return slices.ContainsFunc(arcs, func(a ring.Arc) bool { return a.Contains(place) })
-}
-
-// signal wakes the goroutine that waits on a channel with a buffer of one.
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
-
-// pause waits for d or for a signal. It reports false if ctx has ended.
-func pause(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
-	select {
-	case <-time.After(d):
-	case <-wake:
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
 }

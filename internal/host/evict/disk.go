@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chordkv/chord/internal/base/pace"
 	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
@@ -92,12 +93,12 @@ func (c *Cache) runDiskPurger(ctx context.Context) {
 		began := time.Now()
 		if !c.disk.needsPurge() {
 			progress = began
-			pause(ctx, tick, nil) // until the next sample
+			pace.Pause(ctx, tick, nil) // until the next sample
 			continue
 		}
 		stats := c.disk.store.Stats()
 		if !exceeds(&stats, purgeShare) { // The sample predates the last purge, whose success must not count as a failure.
-			pause(ctx, tick, nil)
+			pace.Pause(ctx, tick, nil)
 			continue
 		}
 		all := stats.Tombstones
@@ -111,7 +112,7 @@ func (c *Cache) runDiskPurger(ctx context.Context) {
 		if purged > 0 {
 			progress, delay = time.Now(), tick
 		}
-		pause(ctx, delay, nil)
+		pace.Pause(ctx, delay, nil)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chordkv/chord/internal/base/pace"
 	"github.com/chordkv/chord/internal/contract/feed"
 	"github.com/chordkv/chord/node"
 )
@@ -35,9 +36,9 @@ func (c *Cache) runEvictor(ctx context.Context, d *database) {
 			c.relieveReplicas(ctx, d, owed)
 		}
 		if d.budget.excess() <= 0 {
-			pause(ctx, tick, d.budget.pressure)
+			pace.Pause(ctx, tick, d.budget.pressure)
 		} else if !c.freeSome(ctx, d, d.budget.excess) {
-			pause(ctx, retryPause, nil)
+			pace.Pause(ctx, retryPause, nil)
 		}
 	}
 }

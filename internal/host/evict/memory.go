@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chordkv/chord/internal/base/pace"
 	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/dataformat/keyspace"
 )
@@ -118,7 +119,7 @@ func (m *memory) needsPurge() bool {
 // pressed wakes the purger.
 func (m *memory) pressed() {
 	if m != nil {
-		signal(m.wake)
+		pace.Wake(m.wake)
 	}
 }
 
@@ -128,7 +129,7 @@ func (c *Cache) runPurger(ctx context.Context) {
 	for backoff := retryPause; ctx.Err() == nil; {
 		if !m.needsPurge() {
 			m.stuck.Store(0)
-			pause(ctx, tick, m.wake)
+			pace.Pause(ctx, tick, m.wake)
 			continue
 		}
 		if purged := c.purge(ctx); purged > 0 {
@@ -140,7 +141,7 @@ func (c *Cache) runPurger(ctx context.Context) {
 			_, tombstones := m.usage()
 			m.stuck.Store(tombstones)
 		}
-		pause(ctx, backoff, nil)
+		pace.Pause(ctx, backoff, nil)
 		backoff = min(2*backoff, maxPurgePause)
 	}
 }
@@ -166,7 +167,7 @@ func (c *Cache) ReplicasFull(bytes int64) {
 		if d.budget.active.Load() {
 			share := min(float64(max(d.used.Load(), 0))/float64(total), 1) // an empty cache has nothing to evict
 			d.budget.owed.Add(1 + int64(share*float64(bytes)))
-			signal(d.budget.pressure)
+			pace.Wake(d.budget.pressure)
 		}
 	}
 }

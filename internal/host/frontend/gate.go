@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
+
+	"github.com/chordkv/chord/internal/base/pace"
 )
 
 const (
@@ -87,12 +89,7 @@ func (g *Gate) Closed() bool { return g != nil && (g.pause() >= g.longPause || g
 func (g *Gate) closed() bool { return g.epoch.Load()%2 == 1 }
 
 // requestCheck makes Run check the server soon. It does not block.
-func (g *Gate) requestCheck() {
-	select {
-	case g.wake <- struct{}{}:
-	default:
-	}
-}
+func (g *Gate) requestCheck() { pace.Wake(g.wake) }
 
 // Run opens and closes the Gate until ctx ends. The Gate then stays as it is. Run may be called only once.
 func (g *Gate) Run(ctx context.Context) {
@@ -167,15 +164,9 @@ func (g *Gate) check(ctx context.Context) (problem string) {
 // watchForPauses closes the Gate after a long pause. It cannot share a goroutine with the checks, because they block.
 func (g *Gate) watchForPauses(ctx context.Context) {
 	defer g.running.Store(0)
-	ticker := time.NewTicker(heartbeat)
-	defer ticker.Stop()
-	for {
+	g.beat()
+	for range pace.Every(ctx, heartbeat) {
 		g.beat()
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
-			return
-		}
 	}
 }
 

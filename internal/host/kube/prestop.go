@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/chordkv/chord/internal/base/pace"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 )
 
@@ -68,7 +69,7 @@ func (p *PreStop) Run(ctx context.Context) error {
 	start, silent := time.Now(), 0
 	waiting := errors.New("clients may still be connecting")
 	// Bound: the end of ctx.
-	for wait := endpointDelay; sleep(ctx, wait); wait = retryInterval {
+	for wait := endpointDelay; pace.Sleep(ctx, wait) == nil; wait = retryInterval {
 		// A check of the replicas is slow while a peer hangs, and would make this server appear to be down.
 		own, err := p.Servers.Status(ctx, p.Addr, false)
 		if err != nil {
@@ -124,14 +125,4 @@ func (p *PreStop) leave(ctx context.Context) error {
 func isGone(err error) bool {
 	code := statusOf(err)
 	return code == http.StatusNotFound || code == http.StatusUnauthorized || code == http.StatusForbidden
-}
-
-// sleep returns false if ctx ends before d has passed.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

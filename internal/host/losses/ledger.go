@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/chordkv/chord/internal/base/pace"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 )
 
@@ -114,10 +115,7 @@ func (l *Ledger) merge(other *chordv1.LossRecord) {
 	news := !slices.Equal(next.Open, l.record.GetOpen()) || len(next.Confirmations) != len(l.record.GetConfirmations())
 	l.record = next
 	if news {
-		select {
-		case l.changed <- struct{}{}:
-		default:
-		}
+		pace.Wake(l.changed)
 	}
 }
 

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/chordkv/chord/internal/base/pace"
 )
 
 const (
@@ -33,10 +35,7 @@ func (t *Tracker) Run(ctx context.Context) {
 		if t.unfinished() {
 			next = time.After(checkInterval)
 		}
-		select {
-		case <-time.After(minCheckInterval):
-		case <-ctx.Done():
-		}
+		pace.Pause(ctx, minCheckInterval, nil)
 		select {
 		case <-next:
 		case <-t.wake:

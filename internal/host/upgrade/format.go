@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/base/pace"
 	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/dataformat"
 	"github.com/chordkv/chord/internal/dataformat/redo"
@@ -55,8 +56,8 @@ func (t *Tracker) raise(step dataformat.Step) error {
 		return err
 	}
 	t.step.Store(uint64(step))
-	t.wakeUp()
-	signal(t.stepped)
+	pace.Wake(t.wake)
+	pace.Wake(t.stepped)
 	return nil
 }
 
@@ -226,7 +227,7 @@ func (t *Tracker) drain(ctx context.Context) {
 				t.cancel(ctx, step, reason)
 			} else if clean {
 				t.drained.Store(uint64(step))
-				t.wakeUp()
+				pace.Wake(t.wake)
 			}
 		case <-t.stepped:
 		case <-ctx.Done():

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chordkv/chord/internal/base/pace"
 	"github.com/chordkv/chord/internal/dataformat"
 	"github.com/chordkv/chord/node"
 )
@@ -166,7 +167,7 @@ func (t *Tracker) Hint(addr string) {
 // hint requires mu.
 func (t *Tracker) hint(addr string) {
 	t.at(addr).hinted = true
-	t.wakeUp()
+	pace.Wake(t.wake)
 }
 
 // at returns the entry for an address, which it creates if necessary. It requires mu.
@@ -175,15 +176,6 @@ func (t *Tracker) at(addr string) *peer {
 		t.peers[addr] = new(peer)
 	}
 	return t.peers[addr]
-}
-
-func (t *Tracker) wakeUp() { signal(t.wake) }
-
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }
 
 // maxRumors limits the old servers that gossip adds. One is enough to delay the upgrade, and a survey finds the rest.
@@ -216,7 +208,7 @@ func (t *Tracker) Left(id string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	maps.DeleteFunc(t.peers, func(_ string, p *peer) bool { return p.id == id })
-	t.wakeUp()
+	pace.Wake(t.wake)
 }
 
 // record stores the outcome of a handshake that started at the given time.

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chordkv/chord/internal/base/pace"
 	"github.com/chordkv/chord/internal/observe/doctor"
 	"github.com/chordkv/chord/internal/observe/eventlog"
 )
@@ -88,14 +89,7 @@ func (c *collector) look() {
 
 // run asks the processes in turn until nobody looks any more.
 func (c *collector) run() {
-	tick := time.NewTicker(askEvery)
-	defer tick.Stop()
-	for {
-		select {
-		case <-c.ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for range pace.Every(c.ctx, askEvery) {
 		c.mu.Lock()
 		if c.streams == 0 && time.Since(c.looked) > lookAgain {
 			c.running = false

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/activity"
+	"github.com/chordkv/chord/internal/base/pace"
 	"github.com/chordkv/chord/internal/observe/eventlog"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc/gossip"
@@ -61,16 +62,9 @@ func NewWitness(o WitnessOptions) *Witness {
 
 // Run remembers what the process does until ctx ends.
 func (w *Witness) Run(ctx context.Context) {
-	tick := time.NewTicker(samplesEvery)
-	defer tick.Stop()
 	w.sample()
-	for {
-		select {
-		case <-tick.C:
-			w.sample()
-		case <-ctx.Done():
-			return
-		}
+	for range pace.Every(ctx, samplesEvery) {
+		w.sample()
 	}
 }
 

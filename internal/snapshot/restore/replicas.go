@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/base/pace"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 )
 
@@ -35,10 +36,8 @@ func (s *session) awaitReplicas(ctx context.Context) (lacking string, _ error) {
 		if r.copying {
 			began = time.Now()
 		}
-		select {
-		case <-time.After(pollInterval):
-		case <-ctx.Done():
-			return "", ctx.Err()
+		if err := pace.Sleep(ctx, pollInterval); err != nil {
+			return "", err
 		}
 	}
 }

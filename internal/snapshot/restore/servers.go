@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/chordkv/chord/internal/base/errlike"
+	"github.com/chordkv/chord/internal/base/pace"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc"
@@ -149,10 +150,8 @@ func retry(ctx context.Context, f func() error) error {
 		if slices.ContainsFunc(permanent, func(target error) bool { return errors.Is(err, target) }) {
 			break
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := pace.Sleep(ctx, pause); err != nil {
+			return err
 		}
 		err = f()
 	}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/chordkv/chord/internal/base/pace"
 )
 
 // probeInterval is the pause between the probes of a server on which the client has watches. The sum of this pause and
@@ -53,10 +55,8 @@ func (c *Client) probe(s *server) (responsive context.Context, release func()) {
 
 func (c *Client) probeUntilFailure(p *probing, addr string) {
 	for {
-		select {
-		case <-p.ctx.Done():
+		if pace.Sleep(p.ctx, probeInterval) != nil {
 			return
-		case <-time.After(probeInterval):
 		}
 		_, err := c.askHello(p.ctx, addr)
 		if err != nil && deadServer(err) {

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chordkv/chord/internal/base/pace"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc/internal/link"
@@ -50,10 +51,7 @@ type refresher struct {
 func (r *refresher) soon() <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	select {
-	case r.wake <- struct{}{}:
-	default:
-	}
+	pace.Wake(r.wake)
 	return r.next
 }
 

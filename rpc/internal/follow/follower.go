@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chordkv/chord/internal/base/pace"
 	"github.com/chordkv/chord/internal/contract/feed"
 	"github.com/chordkv/chord/ring"
 )
@@ -61,7 +62,7 @@ func (s *Server) Follow(subject Subject, handler Handler) *Follower {
 	f.meet([]string{s.Addr})
 	s.Go(func() {
 		for f.life.Err() == nil {
-			pause(f.life, leaseCheck, nil)
+			pace.Pause(f.life, leaseCheck, nil)
 			now := time.Now()
 			f.endLeases(func(l lease) bool { return !now.Before(l.ends) })
 		}

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/chordkv/chord/internal/base/pace"
 	"github.com/chordkv/chord/internal/contract/census"
 	"github.com/chordkv/chord/internal/contract/feed"
 	"github.com/chordkv/chord/internal/dataformat/keyspace"
@@ -77,7 +78,7 @@ func (l *Log) ReadFeed(ctx context.Context, q *chordv1.ReadFeedRequest) (*chordv
 		return nil, err
 	}
 	if r.id != q.GetReader() && r.subject == AllEvents {
-		pause(ctx, warmUp, nil)
+		pace.Pause(ctx, warmUp, nil)
 	}
 	response := &chordv1.ReadFeedResponse{Reader: r.id, Around: []string{l.addr}}
 	if q.GetConfirm() {
@@ -94,7 +95,7 @@ func (l *Log) ReadFeed(ctx context.Context, q *chordv1.ReadFeedRequest) (*chordv
 		}
 		response.Around = append(response.Around, l.owner.Around()...)
 	}
-	pause(ctx, min(time.Duration(q.GetWaitMs())*time.Millisecond, heartbeat), wake)
+	pace.Pause(ctx, min(time.Duration(q.GetWaitMs())*time.Millisecond, heartbeat), wake)
 	return response, l.fill(response, r)
 }
 
@@ -125,7 +126,7 @@ func (l *Log) advance(q *chordv1.ReadFeedRequest) (r *reader, wake <-chan struct
 	close(r.wake)
 	r.wake = make(chan struct{}, 1)
 	if len(r.queue) > 0 {
-		signal(r.wake)
+		pace.Wake(r.wake)
 	} else {
 		r.queue = nil // frees the array after a burst
 	}
@@ -146,7 +147,7 @@ func (l *Log) open(subject Subject) (*reader, error) {
 		defer l.mu.Unlock()
 		l.drop(r)
 	})
-	signal(r.wake) // the caller must learn at once that it has a new reader
+	pace.Wake(r.wake) // the caller must learn at once that it has a new reader
 	l.readers = append(l.readers, r)
 	l.setSink()
 	return r, nil
@@ -194,7 +195,7 @@ func (l *Log) append(changes ...feed.Change) {
 			if r.subject == subject {
 				r.queue = append(r.queue, c)
 				l.charge(r, sizeOf(c))
-				signal(r.wake)
+				pace.Wake(r.wake)
 			}
 		}
 		for l.bytes > maxQueuedBytes {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/base/pace"
 	"github.com/chordkv/chord/internal/contract/feed"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
@@ -65,11 +66,11 @@ func (s *source) run() {
 		if err != nil {
 			switch {
 			case errors.Is(err, access.ErrDenied):
-				pause(f.life, deniedPause, nil)
+				pace.Pause(f.life, deniedPause, nil)
 			case errors.Is(err, errWrongServer): // each call leaves a reader there
-				pause(f.life, maxRetryPause, nil)
+				pace.Pause(f.life, maxRetryPause, nil)
 			default:
-				pause(f.life, retry, nil)
+				pace.Pause(f.life, retry, nil)
 			}
 			if s.reader == 0 {
 				retry = min(2*retry, maxRetryPause)
@@ -92,7 +93,7 @@ func (s *source) run() {
 			f.meet(response.GetAround())
 		}
 		if len(response.GetKeys()) > 0 || q.Urgent {
-			pause(f.life, batchPause, s.demanded)
+			pace.Pause(f.life, batchPause, s.demanded)
 		}
 	}
 }
@@ -102,7 +103,7 @@ func (s *source) nextRequest() *chordv1.ReadFeedRequest {
 	f := s.follower
 	syncs, waiting, overdue := f.demands(s)
 	if overdue && !s.behind {
-		pause(f.life, electionPause, nil)
+		pace.Pause(f.life, electionPause, nil)
 	}
 	s.syncs = syncs
 	q := &chordv1.ReadFeedRequest{Reader: s.reader, Received: s.received, Subject: int32(f.subject)}

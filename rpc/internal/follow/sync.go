@@ -1,6 +1,9 @@
 package follow
 
-import "github.com/chordkv/chord/ring"
+import (
+	"github.com/chordkv/chord/internal/base/pace"
+	"github.com/chordkv/chord/ring"
+)
 
 // Sync waits until the Handler has received every write at the given ring positions that was acknowledged before the
 // call, as either Changes or Lost. Positions that the Follower does not cover need no wait.
@@ -39,7 +42,7 @@ func (f *Follower) demand(places []ring.ID, number uint64) (changed <-chan struc
 			continue
 		}
 		l.wanted = max(l.wanted, number)
-		signal(l.source.demanded)
+		pace.Wake(l.source.demanded)
 		if f.changed == nil {
 			f.changed = make(chan struct{})
 		}

@@ -13,6 +13,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/chordkv/chord/internal/base/pace"
 	"github.com/chordkv/chord/internal/contract"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc/internal/link"
@@ -119,10 +120,7 @@ func (l *Listener) update(change func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	change()
-	select {
-	case l.changed <- struct{}{}:
-	default:
-	}
+	pace.Wake(l.changed)
 }
 
 // register accepts connections through one relay. It returns why the registration has ended or failed.
@@ -187,10 +185,7 @@ func (l *Listener) carry(relay chordv1.RelayServiceClient, notice *chordv1.Relay
 	carrier.Run(tunnel.Relay(stream))
 	// Canceling the stream now would drop the last response of a server that is stopping.
 	_ = stream.CloseSend() // it never fails
-	select {
-	case <-stream.Context().Done():
-	case <-time.After(lingerTime):
-	}
+	pace.Pause(stream.Context(), lingerTime, nil)
 }
 
 // Serve accepts a connection that a caller at source has requested from the guest itself, and returns when it ends.

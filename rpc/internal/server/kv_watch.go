@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 
+	"github.com/chordkv/chord/internal/base/pace"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc/access"
@@ -110,10 +111,7 @@ func (w *keyWatch) run(ctx context.Context, p Processor) error {
 			return err
 		case dropped && failures < maxValueReads:
 			failures++
-			select {
-			case <-time.After(valueReadPause):
-			case <-ctx.Done():
-			}
+			pace.Pause(ctx, valueReadPause, nil)
 		case forwarded:
 			return fmt.Errorf("forward the watch to the key's owner: %w", err)
 		case errors.Is(err, node.ErrKeysClosed):

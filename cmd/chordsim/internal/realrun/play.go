@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chordkv/chord/internal/base/pace"
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/sim"
 	"github.com/chordkv/chord/sim/experiment"
@@ -129,9 +130,5 @@ func (p *player) play(ctx context.Context, r *Recording) error {
 }
 
 func (p *player) sleepUntil(ctx context.Context, at time.Duration) error {
-	select {
-	case <-time.After(at - time.Since(p.began)):
-	case <-ctx.Done():
-	}
-	return ctx.Err()
+	return pace.Sleep(ctx, at-time.Since(p.began))
 }

@@ -12,7 +12,7 @@ import (
 	"time"
 	"unsafe"
 
-	"github.com/chordkv/chord/node/store/internal/pace"
+	"github.com/chordkv/chord/internal/base/pace"
 	"github.com/chordkv/chord/ring"
 )
 

@@ -10,6 +10,8 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/chordkv/chord/internal/base/pace"
 )
 
 // ErrUnsure means that the caller must read the key from Pebble.
@@ -93,12 +95,7 @@ func (r *Reader) flushEnded(info pebble.FlushInfo) {
 	r.wake()
 }
 
-func (r *Reader) wake() {
-	select {
-	case r.due <- struct{}{}:
-	default:
-	}
-}
+func (r *Reader) wake() { pace.Wake(r.due) }
 
 // Get is like Pebble's DB.Get, but its only errors are pebble.ErrNotFound and ErrUnsure.
 func (r *Reader) Get(key []byte) ([]byte, io.Closer, error) {
