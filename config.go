@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"regexp"
 	"runtime/debug"
@@ -170,10 +171,9 @@ func (w slogWriter) WriteLevel(level zerolog.Level, line []byte) (int, error) {
 	delete(fields, zerolog.MessageFieldName)
 	delete(fields, zerolog.LevelFieldName)
 	attrs := make([]slog.Attr, 0, len(fields))
-	for name, value := range fields {
-		attrs = append(attrs, slog.Any(name, value))
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		attrs = append(attrs, slog.Any(name, fields[name]))
 	}
-	slices.SortFunc(attrs, func(a, b slog.Attr) int { return strings.Compare(a.Key, b.Key) })
 	w.to.LogAttrs(context.Background(), to, message, attrs...)
 	return len(line), nil
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/chordkv/chord/internal/base/errlike"
 	"github.com/chordkv/chord/internal/base/pace"
 	"github.com/chordkv/chord/internal/base/platform"
 	"github.com/chordkv/chord/internal/host/address"
@@ -35,7 +36,7 @@ func (e *AccessError) Unwrap() error { return e.Err }
 
 // ErrNoToken reports that a new server has no credentials for the encrypted ring that it is to join. The caller can run
 // the server again with Config.Token.
-var ErrNoToken error = &encryptionError{`joining needs a token: run "chordd token" on one of the ring's machines`}
+var ErrNoToken = errlike.New(node.ErrEncryption, `joining needs a token: run "chordd token" on one of the ring's machines`)
 
 func refused(format string, args ...any) error { return &AccessError{fmt.Errorf(format, args...)} }
 
@@ -172,14 +173,12 @@ func (c Config) encrypts() bool {
 }
 
 // validateTLSNames refuses what a certificate cannot contain, because every TLS handshake would fail otherwise.
-func (c Config) validateTLSNames() error {
-	var errs []error
+func (c Config) validateTLSNames(bad report) {
 	for _, name := range c.TLSNames {
 		if net.ParseIP(name) == nil && (!address.IsName(strings.TrimPrefix(name, "*.")) || strings.HasSuffix(name, ".")) {
-			errs = append(errs, fmt.Errorf("tls-names must list host names or IP addresses without ports, such as redis.example.com, but contains %q", name))
+			bad("tls-names must list host names or IP addresses without ports, such as redis.example.com, but contains %q", name)
 		}
 	}
-	return errors.Join(errs...)
 }
 
 // readSecrets reads a secret file. One that has no secret in common with the last would cut the ring in two.
@@ -298,7 +297,7 @@ func (e *encryption) explainHello(ctx context.Context, addr string, err error) e
 	var other *access.OtherRingError
 	switch {
 	case errors.Is(err, access.ErrDenied): // the certificate is not that of who this process says that it is
-		return &encryptionError{"refused: " + err.Error()}
+		return errlike.New(node.ErrEncryption, "refused: %v", err)
 	case e.guard == nil && !errors.Is(err, access.ErrLogin):
 		return err
 	case e.guard == nil && !member:
@@ -309,8 +308,8 @@ func (e *encryption) explainHello(ctx context.Context, addr string, err error) e
 		if e.peerToPeer && !e.kept.Replaced.IsZero() {
 			return fmt.Errorf("%w: %s has a different secret for this ring; the server with the older one needs a new join token", node.ErrUnreachable, addr)
 		}
-		return &encryptionError{addr + ` has a different secret for this ring; one of the two servers missed the rotation of the secret: restart that server
-with --join and a new token from "chordd token"`}
+		return errlike.New(node.ErrEncryption, `%s has a different secret for this ring; one of the two servers missed the rotation of the secret: restart that server
+with --join and a new token from "chordd token"`, addr)
 	case other != nil:
 		e.otherRing.reached(addr)
 		return err
@@ -321,21 +320,12 @@ with --join and a new token from "chordd token"`}
 	default:
 		theirs = "a plaintext"
 	}
-	return &encryptionError{fmt.Sprintf("%s is %s server of this ring; to turn encryption on or off, stop all servers before starting any with the new setting", addr, theirs)}
+	return errlike.New(node.ErrEncryption, "%s is %s server of this ring; to turn encryption on or off, stop all servers before starting any with the new setting", addr, theirs)
 }
 
 func plaintextRing(addr string) error {
-	return &AccessError{&encryptionError{addr + " is a plaintext ring; start with --insecure and without a token, or encrypt the ring: https://github.com/chordkv/chord/blob/main/docs/security.md#encrypting-a-plaintext-ring"}}
+	return &AccessError{errlike.New(node.ErrEncryption, "%s is a plaintext ring; start with --insecure and without a token, or encrypt the ring: https://github.com/chordkv/chord/blob/main/docs/security.md#encrypting-a-plaintext-ring", addr)}
 }
-
-// encryptionError is a node.ErrEncryption with advice for the operator.
-type encryptionError struct{ text string }
-
-// Error implements error.
-func (e *encryptionError) Error() string { return e.text }
-
-// Unwrap returns node.ErrEncryption.
-func (e *encryptionError) Unwrap() error { return node.ErrEncryption }
 
 // ringName is the name of the process's ring: it begins the cluster id, and stays when the secret is replaced.
 func ringName(local *rpc.Local) string {

@@ -95,7 +95,7 @@ func writesThrough(ctx context.Context, p *process, level node.Level) error {
 
 func (r *pods) gossipComplete() error {
 	for _, p := range r.servers {
-		if n := p.gossiper.members(); n != len(r.servers) {
+		if n := len(p.gossiper.alive()); n != len(r.servers) {
 			return fmt.Errorf("the gossip of %s has %d members", p.Addr(), n)
 		}
 	}

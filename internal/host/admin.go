@@ -130,7 +130,8 @@ func (p *process) newWitness(log *eventlog.Log, m *rpc.Metrics) *dash.Witness {
 			o.Links = linksToProto(p.reach.Links())
 			o.Settings, o.Troubles = p.sharedSettings(), append(p.otherRing.troubles(), p.address.Troubles()...)
 			o.Relay = p.address.Status()
-			o.Connections, o.Load = p.connections.status(), loadStatus(p.admission)
+			load := p.admission.Stats()
+			o.Connections, o.Load = p.connections.status(), &chordv1.LoadStatus{Overloaded: load.Overloaded, Waiting: uint32(load.Waiting)}
 			_, panics := m.Failures()
 			o.Panics, o.RefusedByClock = int64(panics), p.counted.RefusedByClock()
 			if records := p.data.Pebble(); records != nil {
@@ -185,10 +186,10 @@ func (p *process) newDashboard() *dash.Dashboard {
 		Replicas: p.cfg.Replicas, MaxValueBytes: p.upgrade.Limits().Affordable,
 	}
 	o.Encrypted = p.encryption.guard != nil
-	o.Walk = p.walkRing
+	o.Walk = p.localClient.walkRing
 	o.Gossips = func() bool { return p.gossipListener != nil && !p.address.HasGuests() }
 	if p.options.Lab != nil {
-		o.Lab = lab{p.options.Lab}
+		o.Lab = p.options.Lab
 	}
 	return dash.New(o)
 }
@@ -208,43 +209,4 @@ func (p *process) linkTo(still func() error) (string, error) {
 	}
 	token, err := p.admin.dashboard.Link(still)
 	return url + "#token=" + token, err
-}
-
-// walkRing returns where all processes of the ring are.
-func (p *process) walkRing(ctx context.Context) ([]string, error) {
-	client, err := p.localClient.client()
-	if err != nil {
-		return nil, err
-	}
-	defer client.Close()
-	members, err := client.Ring(ctx, nil)
-	var addrs []string
-	for _, m := range members {
-		addrs = append(addrs, m.Node.Addr)
-	}
-	return addrs, err
-}
-
-// lab words the errors of a Lab as the dashboard has them.
-type lab struct{ *Lab }
-
-// Start implements dash.Lab.
-func (l lab) Start() (id, addr string, err error) {
-	id, addr, err = l.Lab.Start()
-	return id, addr, problemOf(err)
-}
-
-// Kill implements dash.Lab.
-func (l lab) Kill(id string) error { return problemOf(l.Lab.Kill(id)) }
-
-func problemOf(err error) error {
-	switch {
-	case errors.Is(err, ErrNoSuchProcess):
-		return &dash.Problem{Status: http.StatusNotFound, Code: "NOT_FOUND", Message: err.Error()}
-	case errors.Is(err, ErrLastProcess):
-		return &dash.Problem{Status: http.StatusConflict, Code: "LAST", Message: err.Error()}
-	case errors.Is(err, ErrLabFull):
-		return &dash.Problem{Status: http.StatusServiceUnavailable, Code: "CROWDED", Message: err.Error(), Retryable: true}
-	}
-	return err
 }

@@ -335,11 +335,6 @@ func (p *process) longestRoundTrip() (longest time.Duration) {
 	return longest
 }
 
-func loadStatus(admission *load.Admission) *chordv1.LoadStatus {
-	s := admission.Stats()
-	return &chordv1.LoadStatus{Overloaded: s.Overloaded, Waiting: uint32(s.Waiting)}
-}
-
 func overloadMetrics(admission *load.Admission) []prometheus.Collector {
 	return []prometheus.Collector{
 		prometheus.NewCounterFunc(prometheus.CounterOpts{

@@ -224,7 +224,7 @@ func (c Config) GossipAddr() string {
 }
 
 // HasAdmin reports whether there is to be an admin listener.
-func (c Config) HasAdmin() bool { return c.Admin != "" && c.Admin != Off }
+func (c Config) HasAdmin() bool { return enabled(c.Admin) }
 
 // Tidy removes the spaces that people type around addresses and names, adds the usual port to those of other processes,
 // and makes one name of one that can be written in two ways: ü is a letter, or u with two dots (NFC, NFD).
@@ -238,6 +238,9 @@ func (c *Config) Tidy() {
 		c.Join[i] = address.WithPort(seed)
 	}
 }
+
+// report notes a problem of the settings. Its arguments are those of fmt.Errorf.
+type report = func(format string, args ...any)
 
 // Validate reports every problem at once, each beginning with the name of the setting.
 func (c Config) Validate() error {
@@ -281,17 +284,16 @@ func (c Config) Validate() error {
 	if err := typed.Path(c.Data); err != nil {
 		bad("data: %q: %w", c.Data, err)
 	}
-	errs = append(errs, c.validateAddresses(), c.validateTLSNames(), c.validateGossip(), c.validateDoors(), c.validateSentinel(), c.validateStart(), c.validateEviction())
+	for _, validate := range []func(report){c.validateAddresses, c.validateTLSNames, c.validateGossip, c.validateDoors, c.validateSentinel, c.validateStart, c.validateEviction} {
+		validate(bad)
+	}
 	return errors.Join(errs...)
 }
 
 // validateAddresses checks what is listened on and told to others.
-func (c Config) validateAddresses() error {
-	var errs []error
-	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
+func (c Config) validateAddresses(bad report) {
 	listenHost, _, err := address.Split(c.Listen)
-	switch {
-	case err != nil:
+	if err != nil {
 		bad("listen: %w", err)
 	}
 	if !slices.Contains([]string{"", TLSAuto, TLSOn}, c.TLS) {
@@ -322,13 +324,10 @@ func (c Config) validateAddresses() error {
 			bad("admin: %s is also the listen address; choose another port", c.Admin)
 		}
 	}
-	return errors.Join(errs...)
 }
 
 // validateGossip checks where the process gossips, and what it says there.
-func (c Config) validateGossip() error {
-	var errs []error
-	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
+func (c Config) validateGossip(bad report) {
 	if !utf8.ValidString(c.Zone) || strings.ContainsFunc(c.Zone, func(r rune) bool { return !unicode.IsPrint(r) }) {
 		bad("zone: %q contains an unprintable character or invalid UTF-8", c.Zone)
 	}
@@ -342,7 +341,7 @@ func (c Config) validateGossip() error {
 		bad("gossip-pace must be between %v and %v, but is %v", minGossipPace, maxGossipPace, c.GossipPace)
 	}
 	if c.Gossip == Off {
-		return errors.Join(errs...)
+		return
 	}
 	addr := c.GossipAddr()
 	host, port, err := address.Split(addr)
@@ -368,17 +367,11 @@ func (c Config) validateGossip() error {
 			bad("gossip-advertise: other servers cannot connect to %s; give a specific host and port", c.GossipAdvertise)
 		}
 	}
-	return errors.Join(errs...)
 }
 
 // validateStart checks how the process is to become a member.
-func (c Config) validateStart() error {
-	var errs []error
-	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
-	own := c.Listen
-	if c.Advertise != "" {
-		own = c.Advertise
-	}
+func (c Config) validateStart(bad report) {
+	own := cmp.Or(c.Advertise, c.Listen)
 	for _, seed := range c.Join {
 		if err := address.CheckSource(seed); err != nil {
 			bad("join: %w", err)
@@ -393,7 +386,6 @@ func (c Config) validateStart() error {
 	case c.Bootstrap == 0 && len(c.Join) > 0 && !others && !c.addresses().Roams(): // a peer can inherit the address of its seed
 		bad("join: %s is this server's own address; give another server's address, or omit --join to create a ring", own)
 	}
-	return errors.Join(errs...)
 }
 
 // Options holds what a server receives from the program that hosts it.

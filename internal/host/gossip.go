@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -64,8 +65,7 @@ type gossiper struct {
 	reach     *reach.Table
 	directory *frontend.Directory
 
-	mu     sync.Mutex
-	gossip *gossip.Gossip // see running
+	gossip atomic.Pointer[gossip.Gossip] // see running
 }
 
 // run joins the cluster's gossip, and keeps reconnecting to missing servers until ctx ends. It learns their gossip
@@ -123,7 +123,7 @@ func (c *gossiper) join(ctx context.Context) error {
 // ring would keep calling a server that has crashed. If two large parts have lost each other, healing merges their rings,
 // which makes their servers neighbors.
 func (c *gossiper) lost(ctx context.Context, g *gossip.Gossip, now time.Time) []string {
-	addrs := c.neighbors()
+	addrs := neighborAddrs(c.core.Status())
 	if len(g.Members()) <= fewMembers {
 		addrs = append(c.seeds.Candidates(ctx), c.core.Known()...)
 	}
@@ -134,9 +134,9 @@ func (c *gossiper) lost(ctx context.Context, g *gossip.Gossip, now time.Time) []
 	return slices.DeleteFunc(addrs, func(addr string) bool { return addr == c.local.Addr || shown(addr) })
 }
 
-// neighbors returns the addresses of the local virtual nodes' predecessors and successors, with duplicates.
-func (c *gossiper) neighbors() (addrs []string) {
-	for _, n := range c.core.Status().Nodes {
+// neighborAddrs returns the addresses of the local virtual nodes' predecessors and successors, with duplicates.
+func neighborAddrs(status node.Status) (addrs []string) {
+	for _, n := range status.Nodes {
 		for _, r := range append([]ring.Ref{n.View.Pred}, n.View.Succs...) {
 			if r.Addr != "" {
 				addrs = append(addrs, r.Addr)
@@ -187,9 +187,7 @@ func (c *gossiper) start(ctx context.Context) (*gossip.Gossip, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.gossip = g
+	c.gossip.Store(g)
 	return g, nil
 }
 
@@ -254,28 +252,14 @@ func (c *gossiper) sightings(newcomer bool) []node.Sighting {
 // zones counts the processes that are alive, by zone.
 func (c *gossiper) zones() map[string]int {
 	zones := map[string]int{}
-	if g := c.running(); g != nil {
-		for _, m := range g.Members() {
-			zones[m.Zone]++
-		}
+	for _, m := range c.alive() {
+		zones[m.Zone]++
 	}
 	return zones
 }
 
-// members returns how many processes are alive, as far as is known.
-func (c *gossiper) members() (n int) {
-	for _, in := range c.zones() {
-		n += in
-	}
-	return n
-}
-
 // running returns the gossip, nil if it has not begun.
-func (c *gossiper) running() *gossip.Gossip {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.gossip
-}
+func (c *gossiper) running() *gossip.Gossip { return c.gossip.Load() }
 
 // leave announces the shutdown and stops gossip, because a server that still answers probes does not count as stopped.
 // Peers verify the announcement with an RPC, so call leave after the RPC server has stopped. failure is the fatal error
@@ -303,7 +287,7 @@ func (c *gossiper) meetNeighbors(g *gossip.Gossip) {
 		met[m.Addr] = true
 	}
 	var calls sync.WaitGroup
-	for _, addr := range c.neighbors() {
+	for _, addr := range neighborAddrs(c.core.Status()) {
 		if !met[addr] {
 			met[addr] = true
 			calls.Go(func() { _ = c.meet(ctx, g, addr) }) // it may have stopped, too
@@ -364,13 +348,8 @@ func (p *process) connectionLost(addr string) {
 		if !p.gossipShowsOldServers() { // the tracker would keep calling a server that has crashed
 			p.upgrade.Hint(addr)
 		}
-		p.missed(addr)
+		p.directory.Lost(p.standing.life, addr) // stops directing Redis Cluster clients there
 	}
-}
-
-// missed stops directing Redis Cluster clients to a server that may have crashed.
-func (p *process) missed(addr string) {
-	p.directory.Lost(p.standing.life, addr)
 }
 
 // connectionBack tells the ring that a server can be called again.

@@ -5,10 +5,12 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"sync"
 
 	"github.com/chordkv/chord/internal/base/platform"
+	"github.com/chordkv/chord/internal/observe/dash"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
@@ -131,12 +133,15 @@ type labServer struct {
 // maxLab is how many processes a Lab may have for another one to be started.
 const maxLab = 256
 
-// What a Lab refuses.
+// What a Lab refuses, as the dashboard reports it.
 var (
-	ErrNoSuchProcess = errors.New("this process is not running a server with that ID")
-	ErrLastProcess   = errors.New("cannot kill the last server in the ring")
-	ErrLabFull       = fmt.Errorf("%d servers are already running, which is the limit for one process", maxLab)
-	errNotRunning    = errors.New("the ring has not started yet, or is stopping")
+	ErrNoSuchProcess = &dash.Problem{Status: http.StatusNotFound, Code: "NOT_FOUND", Message: "this process is not running a server with that ID"}
+	ErrLastProcess   = &dash.Problem{Status: http.StatusConflict, Code: "LAST", Message: "cannot kill the last server in the ring"}
+	ErrLabFull       = &dash.Problem{
+		Status: http.StatusServiceUnavailable, Code: "CROWDED", Retryable: true,
+		Message: fmt.Sprintf("%d servers are already running, which is the limit for one process", maxLab),
+	}
+	errNotRunning = errors.New("the ring has not started yet, or is stopping")
 )
 
 // StartLab is StartRing for n processes.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/chordkv/chord/internal/base/errlike"
 	"github.com/chordkv/chord/internal/contract/defaults"
 	"github.com/chordkv/chord/internal/host/datadir"
 	"github.com/chordkv/chord/node"
@@ -143,7 +144,7 @@ func (m *member) stepAside(ctx context.Context, longestRoundTrip time.Duration) 
 }
 
 // leave hands off all records with node.Process.Leave or Withdraw. It succeeds without doing anything if the server has
-// already left, and returns a *notMemberError if the server is outside the ring for any other reason.
+// already left, and returns errNotMember if the server is outside the ring for any other reason.
 func (m *member) leave(ctx context.Context, how func(context.Context) error) error {
 	m.leaving.Lock()
 	defer m.leaving.Unlock()
@@ -151,22 +152,17 @@ func (m *member) leave(ctx context.Context, how func(context.Context) error) err
 	case m.standing.handedOver.Load() || m.standing.StayingOut():
 		return nil
 	case !m.core.Ready():
-		return &notMemberError{}
+		return errNotMember
 	}
 	return m.handOver(ctx, how)
 }
 
-// notMemberError refuses a leave. A server outside the ring cannot hand off its data, and the other servers may still
+// errNotMember refuses a leave. A server outside the ring cannot hand off its data, and the other servers may still
 // need it for their quorums. Even an empty server is refused, because it may be joining at this moment.
-type notMemberError struct{}
-
-func (*notMemberError) Error() string {
-	return "cannot hand off data: the server has not joined its ring yet, or is shutting down; try again when it is ready"
-}
-
-// Unwrap returns the error by which clients recognize a refused leave. They would take node.ErrNotReady for a broken
-// connection, and report that the outcome is unknown.
-func (*notMemberError) Unwrap() error { return node.ErrConsistency }
+//
+// Clients recognize a refused leave by node.ErrConsistency. They would take node.ErrNotReady for a broken connection, and
+// report that the outcome is unknown.
+var errNotMember = errlike.New(node.ErrConsistency, "cannot hand off data: the server has not joined its ring yet, or is shutting down; try again when it is ready")
 
 func (m *member) handOver(ctx context.Context, how func(context.Context) error) error {
 	started := time.Now()

@@ -298,7 +298,7 @@ func (p *process) stop(now context.Context, fatal error) error {
 	var err error
 	switch {
 	case p.cfg.mustLeave():
-		if err = p.member.leave(ctx, p.core.Leave); errors.As(err, new(*notMemberError)) {
+		if err = p.member.leave(ctx, p.core.Leave); errors.Is(err, errNotMember) {
 			p.log.Warn().Msg("--leave-on-stop: stopping without handing off data, because the server has not joined its ring")
 			err = nil
 		}

@@ -279,7 +279,7 @@ func (p *process) newSelfCheck() *selfcheck.Check {
 	return selfcheck.New(selfcheck.Setup{
 		Addr: p.local.Addr, Version: p.local.Version, Origin: p.local.Identity.Origin(), Config: p.local.Config, All: p.options.Lab != nil, Dir: dir,
 		Unsynced: p.data.OnDisk() && p.cfg.Sync != "always",
-		Secret:   p.encryption.secretForNotes, Processes: func() int { return p.gossiper.members() }, Process: func() *node.Process { return p.core }, Peers: p.peers,
+		Secret:   p.encryption.secretForNotes, Processes: func() int { return len(p.gossiper.alive()) }, Process: func() *node.Process { return p.core }, Peers: p.peers,
 	})
 }
 

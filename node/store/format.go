@@ -30,17 +30,7 @@ func (d *Dir) AllowReceipts() error {
 	if d.receipts.Load() {
 		return nil
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if id := d.id; id.Format < receiptsFormat {
-		id.Format = receiptsFormat
-		if err := d.save(id); err != nil {
-			return err
-		}
-		d.id = id
-	}
-	d.receipts.Store(true)
-	return nil
+	return d.raise(receiptsFormat, 0, &d.receipts)
 }
 
 // RaiseFormat durably raises the directory to data format 8, so that a program for format 7 refuses to open it. It must
@@ -51,16 +41,21 @@ func (d *Dir) RaiseFormat(step uint64) error {
 	if step == 0 && d.redo.Load() {
 		return nil
 	}
+	return d.raise(dataformat.Step(step).Directory(), step, &d.redo)
+}
+
+// raise saves a format and a step, unless larger ones are saved, and then sets done.
+func (d *Dir) raise(format int, step uint64, done *atomic.Bool) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if id, format := d.id, dataformat.Step(step).Directory(); id.Format < format || id.FormatStep < step {
+	if id := d.id; id.Format < format || id.FormatStep < step {
 		id.Format, id.FormatStep = max(id.Format, format), max(id.FormatStep, step)
 		if err := d.save(id); err != nil {
 			return err
 		}
 		d.id = id
 	}
-	d.redo.Store(true)
+	done.Store(true)
 	return nil
 }
 
@@ -90,14 +85,11 @@ func Downgrade(ctx context.Context, path string, read *atomic.Int64) (converted 
 
 func downgrade(ctx context.Context, path string, read *atomic.Int64) (converted bool, err error) {
 	name := filepath.Join(path, identityName)
-	info, err := os.Stat(name)
+	err = checkOwner(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, noIdentity(path)
 	}
 	if err != nil {
-		return false, err
-	}
-	if err := checkOwner(info); err != nil {
 		return false, err
 	}
 	_, backup, err := checkFileList(path)
@@ -127,9 +119,13 @@ func downgrade(ctx context.Context, path string, read *atomic.Int64) (converted 
 	return true, replaceFile(name, id.encode())
 }
 
-// checkOwner rejects a user other than the file's owner, because the server could not open the files that this user
-// creates.
-func checkOwner(info fs.FileInfo) error {
+// checkOwner rejects a user other than the owner of a directory's chord.json, because the server could not open the
+// files that this user creates.
+func checkOwner(dir string) error {
+	info, err := os.Stat(filepath.Join(dir, identityName))
+	if err != nil {
+		return err
+	}
 	if owner, _ := platform.Owner(info); owner != os.Geteuid() {
 		return fmt.Errorf("it belongs to the user with ID %d; run the command as that user", owner)
 	}

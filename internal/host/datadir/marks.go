@@ -105,15 +105,11 @@ func EmptyIfLeft(path, keep string) (emptied bool, err error) {
 const duplicateName = "duplicate"
 
 // duplicateError means that another server has been running with the identity of a data directory.
-type duplicateError struct{ dir, evidence string }
-
-func (e *duplicateError) Error() string {
-	return fmt.Sprintf("%v (%s), so one of the two data directories is a copy. This server stays out of the ring, because outdated data could undo "+
+func duplicateError(dir, evidence string) error {
+	return fmt.Errorf("%w (%s), so one of the two data directories is a copy. This server stays out of the ring, because outdated data could undo "+
 		"acknowledged writes. To add it as a new server, give it an empty data directory. To let it replace the other server, stop that server "+
-		"for good, make sure that all remaining servers are up and in sync, and delete %s", node.ErrTaken, e.evidence, filepath.Join(e.dir, duplicateName))
+		"for good, make sure that all remaining servers are up and in sync, and delete %s", node.ErrTaken, evidence, filepath.Join(dir, duplicateName))
 }
-
-func (e *duplicateError) Unwrap() error { return node.ErrTaken }
 
 // checkNotDuplicate fails if an earlier start has marked the data directory.
 func checkNotDuplicate(dir string) error {
@@ -127,14 +123,14 @@ func checkNotDuplicate(dir string) error {
 	}
 	evidence, err := os.ReadFile(path)
 	if err != nil {
-		return &duplicateError{dir, "no details: " + err.Error()}
+		return duplicateError(dir, "no details: "+err.Error())
 	}
-	return &duplicateError{dir, strings.TrimSpace(string(evidence))}
+	return duplicateError(dir, strings.TrimSpace(string(evidence)))
 }
 
 // MarkDuplicate keeps the server out of the ring from now on, and returns the error with which it must stop.
 func (d *Dir) MarkDuplicate(evidence string) error {
-	found := &duplicateError{d.path, evidence}
+	found := duplicateError(d.path, evidence)
 	if err := d.Keep(duplicateName, []byte(evidence+"\n")); err != nil {
 		return fmt.Errorf("%w. That file could not be written, so do not restart this server: %w", found, err)
 	}

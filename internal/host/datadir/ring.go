@@ -5,13 +5,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io/fs"
 	"net"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/chordkv/chord/internal/base/network"
@@ -182,17 +180,10 @@ func (d *Dir) saveAddresses(addrs []string) error {
 // others which missing server it is. The file is only a hint, so a missing or corrupt one counts as empty.
 const formerAddrName = "last-address"
 
-func encodeFormerAddr(addr string) string {
-	return fmt.Sprintf("%s\n%08x\n", addr, crc32.ChecksumIEEE([]byte(addr)))
-}
-
 // FormerAddr returns the address at which the server of a data directory has last entered its ring, or "" if there is none.
 func FormerAddr(dir string) string {
-	text, _ := os.ReadFile(filepath.Join(dir, formerAddrName))
-	if addr, _, _ := strings.Cut(string(text), "\n"); encodeFormerAddr(addr) == string(text) {
-		return addr
-	}
-	return ""
+	addr, _ := readChecksummed(filepath.Join(dir, formerAddrName))
+	return string(addr)
 }
 
 // SaveAddr saves the address at which the server has entered its ring.
@@ -200,7 +191,7 @@ func (d *Dir) SaveAddr(addr string) {
 	if d.dir == nil || d.FormerAddr() == addr {
 		return
 	}
-	if err := d.Keep(formerAddrName, []byte(encodeFormerAddr(addr))); err != nil {
+	if err := d.Keep(formerAddrName, withChecksum([]byte(addr))); err != nil {
 		d.log.Warn().Err(err).Msg("cannot save this server's address")
 	}
 }

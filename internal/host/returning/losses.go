@@ -33,7 +33,7 @@ type Losses struct {
 func RecallLosses(cache bool, data *datadir.Dir, local *rpc.Local, core *node.Process, peers *rpc.Peers, log zerolog.Logger) *Losses {
 	l := &Losses{cache: cache, data: data, local: local, core: core, peers: peers, log: log}
 	saved, err := data.Losses()
-	l.Ledger = losses.New(ledgerServer{l}, saved)
+	l.Ledger = losses.New(l, saved)
 	if err != nil {
 		log.Error().Err(err).Str("file", datadir.LossesName).Msg("cannot read the record of past losses; reporting that any key may have lost writes")
 		// Package doctor tells this entry from an election by the fields that it leaves empty.
@@ -93,22 +93,20 @@ func (l *Losses) Run(ctx context.Context) {
 	})
 }
 
-// ledgerServer implements losses.Server.
-type ledgerServer struct{ l *Losses }
-
-func (s ledgerServer) Save(r *chordv1.LossRecord) error {
-	cluster, _ := s.l.local.Cluster()
-	return s.l.data.SaveLosses(cluster, r)
+// Save implements losses.Server.
+func (l *Losses) Save(r *chordv1.LossRecord) error {
+	cluster, _ := l.local.Cluster()
+	return l.data.SaveLosses(cluster, r)
 }
 
 // Peers returns the successors, because those are members of this ring, and lead to all other members.
-func (s ledgerServer) Peers() (addrs []string) {
-	if len(s.l.Open()) == 0 {
+func (l *Losses) Peers() (addrs []string) {
+	if len(l.Open()) == 0 {
 		return nil
 	}
-	for _, n := range s.l.core.Status().Nodes {
+	for _, n := range l.core.Status().Nodes {
 		for _, next := range n.View.Succs {
-			if next.Addr != s.l.local.Addr && !slices.Contains(addrs, next.Addr) {
+			if next.Addr != l.local.Addr && !slices.Contains(addrs, next.Addr) {
 				addrs = append(addrs, next.Addr)
 			}
 		}
@@ -116,6 +114,7 @@ func (s ledgerServer) Peers() (addrs []string) {
 	return addrs
 }
 
-func (s ledgerServer) Share(ctx context.Context, addr string, r *chordv1.LossRecord) (*chordv1.LossRecord, error) {
-	return s.l.peers.ShareLosses(ctx, addr, r)
+// Share implements losses.Server.
+func (l *Losses) Share(ctx context.Context, addr string, r *chordv1.LossRecord) (*chordv1.LossRecord, error) {
+	return l.peers.ShareLosses(ctx, addr, r)
 }

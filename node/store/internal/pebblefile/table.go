@@ -48,14 +48,9 @@ func BoundsOf(info *pebble.SSTableInfo) KeySpan {
 
 // Tables opens the table files in a database's directory.
 type Tables struct {
-	fs      vfs.FS
-	dir     string
-	options func() *pebble.Options
-}
-
-// NewTables returns the tables in dir. Each call of options must return a new copy of the database's options.
-func NewTables(fs vfs.FS, dir string, options func() *pebble.Options) Tables {
-	return Tables{fs, dir, options}
+	FS      vfs.FS
+	Dir     string
+	Options func() *pebble.Options // each call must return a new copy of the database's options
 }
 
 // Each visits the wanted tables of the database, and continues after errors.
@@ -94,7 +89,7 @@ func (ts Tables) Each(ctx context.Context, db *pebble.DB, want func(*pebble.SSTa
 }
 
 func (ts Tables) visit(t *Table, visit func(*Table) error) error {
-	file, err := ts.fs.Open(ts.fs.PathJoin(ts.dir, t.name))
+	file, err := ts.FS.Open(ts.FS.PathJoin(ts.Dir, t.name))
 	if err != nil {
 		return err
 	}
@@ -102,7 +97,7 @@ func (ts Tables) visit(t *Table, visit func(*Table) error) error {
 	if err != nil {
 		return errors.Join(err, file.Close())
 	}
-	o := ts.options()
+	o := ts.Options()
 	o.EnsureDefaults()
 	t.reader, err = sstable.NewReader(context.Background(), readable, o.MakeReaderOptions())
 	if err != nil {

@@ -63,7 +63,7 @@ func (f *Closed) Names() []string { return f.names }
 // Mark returns the store's sync mark, or the zero mark if it has none that applies.
 func (f *Closed) Mark() SyncMark { return f.mark }
 
-func (f *Closed) tables() Tables { return NewTables(f.tableFS, f.dir, f.newOptions) }
+func (f *Closed) tables() Tables { return Tables{f.tableFS, f.dir, f.newOptions} }
 
 func (f *Closed) path(name string) string { return f.disk.PathJoin(f.dir, name) }
 
