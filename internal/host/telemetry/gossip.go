@@ -16,55 +16,29 @@ var (
 	descGossipTrafficRx = desc("gossip_received_bytes_total", "Bytes received in gossip packets, excluding headers.")
 )
 
-// gossipCollector shows what gossip says, and how much it says.
-type gossipCollector struct {
-	listener *gossip.Listener
-	running  func() *gossip.Gossip
-	away     func() int
-}
-
 // Gossip returns the metrics of a process's gossip. running returns nil until the process gossips, and away how many
 // other processes are gone and may come back.
 func Gossip(listener *gossip.Listener, running func() *gossip.Gossip, away func() int) prometheus.Collector {
-	return &gossipCollector{listener, running, away}
-}
-
-// Describe implements prometheus.Collector.
-func (c *gossipCollector) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{
+	descs := []*prometheus.Desc{
 		descGossipMembers, descGossipDead, descGossipHealth, descGossipEvents, descGossipRefused, descGossipTrafficTx, descGossipTrafficRx,
-	} {
-		out <- d
 	}
-}
-
-// Collect implements prometheus.Collector.
-func (c *gossipCollector) Collect(out chan<- prometheus.Metric) {
-	send := func(d *prometheus.Desc, kind prometheus.ValueType, value float64, labels ...string) {
-		out <- prometheus.MustNewConstMetric(d, kind, value, labels...)
-	}
-	traffic := c.listener.Traffic()
-	send(descGossipRefused, prometheus.CounterValue, float64(traffic.Refused.Load()))
-	send(descGossipTrafficTx, prometheus.CounterValue, float64(traffic.SentBytes.Load()))
-	send(descGossipTrafficRx, prometheus.CounterValue, float64(traffic.ReceivedBytes.Load()))
-	g := c.running()
-	if g == nil {
-		return
-	}
-	send(descGossipMembers, prometheus.GaugeValue, float64(len(g.Members())))
-	send(descGossipDead, prometheus.GaugeValue, float64(c.away()))
-	send(descGossipHealth, prometheus.GaugeValue, float64(g.HealthScore()))
-	counts := g.Counts()
-	for _, e := range []struct {
-		event string
-		count uint64
-	}{
-		{"alive", counts.Joined.Load()},
-		{"changed", counts.Changed.Load()},
-		{"dead", counts.Dead.Load()},
-		{"left", counts.Left.Load()},
-		{"conflict", counts.Conflicts.Load()},
-	} {
-		send(descGossipEvents, prometheus.CounterValue, float64(e.count), e.event)
-	}
+	return collector{descs, func(out scrape) {
+		traffic := listener.Traffic()
+		out.counter(descGossipRefused, float64(traffic.Refused.Load()))
+		out.counter(descGossipTrafficTx, float64(traffic.SentBytes.Load()))
+		out.counter(descGossipTrafficRx, float64(traffic.ReceivedBytes.Load()))
+		g := running()
+		if g == nil {
+			return
+		}
+		out.gauge(descGossipMembers, float64(len(g.Members())))
+		out.gauge(descGossipDead, float64(away()))
+		out.gauge(descGossipHealth, float64(g.HealthScore()))
+		counts := g.Counts()
+		out.counter(descGossipEvents, float64(counts.Joined.Load()), "alive")
+		out.counter(descGossipEvents, float64(counts.Changed.Load()), "changed")
+		out.counter(descGossipEvents, float64(counts.Dead.Load()), "dead")
+		out.counter(descGossipEvents, float64(counts.Left.Load()), "left")
+		out.counter(descGossipEvents, float64(counts.Conflicts.Load()), "conflict")
+	}}
 }

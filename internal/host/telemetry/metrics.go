@@ -90,18 +90,6 @@ func valueOf(c prometheus.Counter) float64 {
 	return m.GetCounter().GetValue()
 }
 
-// statusCollector shows the state of the process as of the scrape.
-type statusCollector struct {
-	status   func() node.Status
-	draining func() bool
-	config   node.Config
-}
-
-// Status returns the metrics of what a process says about itself, with its settings.
-func Status(status func() node.Status, draining func() bool, config node.Config) prometheus.Collector {
-	return &statusCollector{status, draining, config}
-}
-
 var (
 	descReady      = desc("ready", "1 if all of the server's virtual nodes have joined the ring and are serving.")
 	descDraining   = desc("draining", "1 if the server is rejecting new client operations.")
@@ -136,79 +124,99 @@ var (
 	descWritable   = desc("store_writable", "0 if the store is rejecting writes, for example because the disk or memory is full.")
 )
 
-func desc(name, help string, labels ...string) *prometheus.Desc {
-	return prometheus.NewDesc("chord_"+name, help, labels, nil)
+// collector exports metrics that are read at each scrape. It lists them beforehand, because some can be absent.
+type collector struct {
+	descs   []*prometheus.Desc
+	collect func(scrape)
 }
 
 // Describe implements prometheus.Collector.
-func (c *statusCollector) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{
-		descReady, descDraining, descShare, descServing, descSettled, descGroup, descReplicas, descQuorum, descTrusted, descClockOff, descSuccessors, descFingers,
-		descClosed, descMinority, descHeard, descWatches, descBehind, descHeld, descComparing, descWaiting, descLeft, descLeftTime, descRecords, descTombstones, descExpiring, descDisk, descFree, descMemory, descLimit, descStrained, descWritable,
-	} {
+func (c collector) Describe(out chan<- *prometheus.Desc) {
+	for _, d := range c.descs {
 		out <- d
 	}
 }
 
 // Collect implements prometheus.Collector.
-func (c *statusCollector) Collect(out chan<- prometheus.Metric) {
-	gauge := func(d *prometheus.Desc, value float64, labels ...string) {
-		out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, labels...)
+func (c collector) Collect(out chan<- prometheus.Metric) { c.collect(out) }
+
+// scrape receives the current values of metrics.
+type scrape chan<- prometheus.Metric
+
+func (s scrape) gauge(d *prometheus.Desc, value float64, labels ...string) {
+	s <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, labels...)
+}
+
+func (s scrape) counter(d *prometheus.Desc, value float64, labels ...string) {
+	s <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, value, labels...)
+}
+
+func desc(name, help string, labels ...string) *prometheus.Desc {
+	return prometheus.NewDesc("chord_"+name, help, labels, nil)
+}
+
+// Status returns the metrics of what a process says about itself, with its settings.
+func Status(status func() node.Status, draining func() bool, config node.Config) prometheus.Collector {
+	descs := []*prometheus.Desc{
+		descReady, descDraining, descShare, descServing, descSettled, descGroup, descReplicas, descQuorum, descTrusted, descClockOff, descSuccessors, descFingers,
+		descClosed, descMinority, descHeard, descWatches, descBehind, descHeld, descComparing, descWaiting, descLeft, descLeftTime, descRecords, descTombstones, descExpiring, descDisk, descFree, descMemory, descLimit, descStrained, descWritable,
 	}
-	s, minority := c.status(), false
-	gauge(descReady, oneIf(s.Ready))
-	gauge(descDraining, oneIf(c.draining()))
-	for _, n := range s.Nodes {
-		id := n.View.Self.ID.String()
-		share := 0.0
-		if n.Serving {
-			share = n.View.Arc().Share()
+	return collector{descs, func(out scrape) {
+		s, minority := status(), false
+		out.gauge(descReady, oneIf(s.Ready))
+		out.gauge(descDraining, oneIf(draining()))
+		for _, n := range s.Nodes {
+			id := n.View.Self.ID.String()
+			share := 0.0
+			if n.Serving {
+				share = n.View.Arc().Share()
+			}
+			closed := 0.0
+			for _, c := range n.Closed {
+				closed += c.Arc.Share()
+			}
+			minority = minority || closed > 0
+			out.gauge(descShare, share, id)
+			out.gauge(descClosed, closed, id)
+			out.gauge(descServing, oneIf(n.Serving), id)
+			out.gauge(descSettled, oneIf(n.Settled), id)
+			out.gauge(descGroup, float64(len(n.Group)), id)
+			out.gauge(descSuccessors, float64(len(n.View.Succs)), id)
+			out.gauge(descFingers, float64(len(n.Fingers)), id)
 		}
-		closed := 0.0
-		for _, c := range n.Closed {
-			closed += c.Arc.Share()
+		replicas := config.Replicas
+		quorum, _ := config.Quorums()
+		if s.Alone {
+			replicas, quorum = 1, 1
 		}
-		minority = minority || closed > 0
-		gauge(descShare, share, id)
-		gauge(descClosed, closed, id)
-		gauge(descServing, oneIf(n.Serving), id)
-		gauge(descSettled, oneIf(n.Settled), id)
-		gauge(descGroup, float64(len(n.Group)), id)
-		gauge(descSuccessors, float64(len(n.View.Succs)), id)
-		gauge(descFingers, float64(len(n.Fingers)), id)
-	}
-	replicas := c.config.Replicas
-	quorum, _ := c.config.Quorums()
-	if s.Alone {
-		replicas, quorum = 1, 1
-	}
-	gauge(descReplicas, float64(replicas))
-	gauge(descQuorum, float64(quorum))
-	gauge(descTrusted, oneIf(s.ClockError == nil))
-	gauge(descClockOff, s.ClockOff.Seconds())
-	gauge(descHeard, float64(s.Heard))
-	gauge(descMinority, oneIf(minority))
-	gauge(descWatches, float64(s.Watches.Keys), "key")
-	gauge(descWatches, float64(s.Watches.Prefixes), "prefix")
-	gauge(descBehind, float64(s.Repair.Behind))
-	gauge(descHeld, float64(s.Repair.Held))
-	gauge(descComparing, float64(s.Repair.Comparing))
-	gauge(descWaiting, float64(s.Repair.Waiting))
-	gauge(descLeft, float64(s.Repair.Left))
-	gauge(descLeftTime, s.Repair.LeftTime.Seconds())
-	if s.Store.Records >= 0 {
-		gauge(descRecords, float64(s.Store.Records))
-		gauge(descTombstones, float64(s.Store.Tombstones))
-		gauge(descExpiring, float64(s.Store.Expiring))
-	}
-	gauge(descDisk, float64(s.Store.DiskBytes))
-	gauge(descFree, float64(s.Store.FreeBytes))
-	if s.Store.MemoryLimit > 0 {
-		gauge(descMemory, float64(s.Store.MemoryBytes))
-		gauge(descLimit, float64(s.Store.MemoryLimit))
-	}
-	gauge(descStrained, oneIf(s.Strain != nil))
-	gauge(descWritable, oneIf(s.StoreError == nil))
+		out.gauge(descReplicas, float64(replicas))
+		out.gauge(descQuorum, float64(quorum))
+		out.gauge(descTrusted, oneIf(s.ClockError == nil))
+		out.gauge(descClockOff, s.ClockOff.Seconds())
+		out.gauge(descHeard, float64(s.Heard))
+		out.gauge(descMinority, oneIf(minority))
+		out.gauge(descWatches, float64(s.Watches.Keys), "key")
+		out.gauge(descWatches, float64(s.Watches.Prefixes), "prefix")
+		out.gauge(descBehind, float64(s.Repair.Behind))
+		out.gauge(descHeld, float64(s.Repair.Held))
+		out.gauge(descComparing, float64(s.Repair.Comparing))
+		out.gauge(descWaiting, float64(s.Repair.Waiting))
+		out.gauge(descLeft, float64(s.Repair.Left))
+		out.gauge(descLeftTime, s.Repair.LeftTime.Seconds())
+		if s.Store.Records >= 0 {
+			out.gauge(descRecords, float64(s.Store.Records))
+			out.gauge(descTombstones, float64(s.Store.Tombstones))
+			out.gauge(descExpiring, float64(s.Store.Expiring))
+		}
+		out.gauge(descDisk, float64(s.Store.DiskBytes))
+		out.gauge(descFree, float64(s.Store.FreeBytes))
+		if s.Store.MemoryLimit > 0 {
+			out.gauge(descMemory, float64(s.Store.MemoryBytes))
+			out.gauge(descLimit, float64(s.Store.MemoryLimit))
+		}
+		out.gauge(descStrained, oneIf(s.Strain != nil))
+		out.gauge(descWritable, oneIf(s.StoreError == nil))
+	}}
 }
 
 func oneIf(b bool) float64 {

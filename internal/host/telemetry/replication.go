@@ -6,17 +6,6 @@ import (
 	"github.com/chordkv/chord/internal/contract/replication"
 )
 
-// replicationCollector exports the state of a server's replica sets.
-type replicationCollector struct {
-	self   string
-	status func() *replication.Status
-}
-
-// Replication returns the metrics of the replica sets of the server at the address self.
-func Replication(self string, status func() *replication.Status) prometheus.Collector {
-	return &replicationCollector{self, status}
-}
-
 var (
 	descLagShare    = desc("replica_behind_share", "Fraction of the ring that this server owns or is taking over, and in which the replica is down or not in sync. Other servers appear only while they are behind.", "replica")
 	descLagCopied   = desc("replica_records_copied", "Records that this server has copied to the replica since the replica fell behind.", "replica")
@@ -28,33 +17,26 @@ var (
 	descOwnerless   = desc("ownership_vacant_share", "Fraction of the ring that is unavailable until this server has taken it over or has filled a replica for its quorum, excluding chord_node_closed_share.")
 )
 
-// Describe implements prometheus.Collector.
-func (c *replicationCollector) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{descLagShare, descLagCopied, descLagLeft, descLagLeftTime, descLagIdle, descSmallestSet, descOutgoing, descOwnerless} {
-		out <- d
-	}
-}
-
-// Collect implements prometheus.Collector.
-func (c *replicationCollector) Collect(out chan<- prometheus.Metric) {
-	gauge := func(d *prometheus.Desc, value float64, labels ...string) {
-		out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, labels...)
-	}
-	s := c.status()
-	if s == nil {
-		return
-	}
-	// The server always lists itself, so that a query for a healthy ring returns zeros instead of nothing.
-	for _, l := range replication.Merge(append(s.Behind, replication.Lag{Addr: c.self})) {
-		gauge(descLagShare, l.Share, l.Addr)
-		gauge(descLagCopied, float64(l.Copied), l.Addr)
-		gauge(descLagLeft, float64(l.Left), l.Addr)
-		gauge(descLagLeftTime, float64(l.LeftMS)/1000, l.Addr)
-		gauge(descLagIdle, float64(l.IdleMS)/1000, l.Addr)
-	}
-	if s.SmallestSet > 0 {
-		gauge(descSmallestSet, float64(s.SmallestSet))
-	}
-	gauge(descOutgoing, s.Outgoing)
-	gauge(descOwnerless, s.Ownerless)
+// Replication returns the metrics of the replica sets of the server at the address self.
+func Replication(self string, status func() *replication.Status) prometheus.Collector {
+	descs := []*prometheus.Desc{descLagShare, descLagCopied, descLagLeft, descLagLeftTime, descLagIdle, descSmallestSet, descOutgoing, descOwnerless}
+	return collector{descs, func(out scrape) {
+		s := status()
+		if s == nil {
+			return
+		}
+		// The server always lists itself, so that a query for a healthy ring returns zeros instead of nothing.
+		for _, l := range replication.Merge(append(s.Behind, replication.Lag{Addr: self})) {
+			out.gauge(descLagShare, l.Share, l.Addr)
+			out.gauge(descLagCopied, float64(l.Copied), l.Addr)
+			out.gauge(descLagLeft, float64(l.Left), l.Addr)
+			out.gauge(descLagLeftTime, float64(l.LeftMS)/1000, l.Addr)
+			out.gauge(descLagIdle, float64(l.IdleMS)/1000, l.Addr)
+		}
+		if s.SmallestSet > 0 {
+			out.gauge(descSmallestSet, float64(s.SmallestSet))
+		}
+		out.gauge(descOutgoing, s.Outgoing)
+		out.gauge(descOwnerless, s.Ownerless)
+	}}
 }
