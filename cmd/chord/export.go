@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -159,9 +160,7 @@ func (f *exportFlags) check(path string) error {
 	if f.setAside && f.skipUnavailable {
 		return cli.Usagef("--set-aside and --skip-unavailable cannot be used together")
 	}
-	if f.checkpoint == "" {
-		f.checkpoint = path + ".checkpoint"
-	}
+	f.checkpoint = cmp.Or(f.checkpoint, path+".checkpoint")
 	return nil
 }
 

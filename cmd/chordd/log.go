@@ -5,6 +5,8 @@ import (
 	"io"
 	stdlog "log"
 	"os"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -95,10 +97,5 @@ func terminalOf(w io.Writer) (*os.File, bool) {
 
 // noColor reports whether the user asked for no colors (https://no-color.org).
 func noColor(environ []string) bool {
-	for _, e := range environ {
-		if len(e) > len("NO_COLOR=") && e[:len("NO_COLOR=")] == "NO_COLOR=" {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(environ, func(e string) bool { return strings.HasPrefix(e, "NO_COLOR=") && e != "NO_COLOR=" })
 }

@@ -175,15 +175,15 @@ func TestWaitsEnd(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		var a Admission
 		stuck, c, began := fill(&a), a.NewClient(redisTolerance), time.Now()
-		if _, err := c.Acquire(t.Context(), Program, Program, began.Add(lease/4)); !errors.Is(err, ErrOverloaded) {
+		if _, err := c.Await(t.Context(), Program, Program, Until(began.Add(lease/4))); !errors.Is(err, ErrOverloaded) {
 			t.Errorf("at the end of the wait: %v", err)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), lease/4)
 		defer cancel()
-		if _, err := c.Acquire(ctx, Program, Program, time.Time{}); !errors.Is(err, context.DeadlineExceeded) {
+		if _, err := c.Await(ctx, Program, Program, Patience{}); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("at the end of the context: %v", err)
 		}
-		ticket, err := c.Acquire(t.Context(), Program, Program, time.Time{})
+		ticket, err := c.Await(t.Context(), Program, Program, Patience{})
 		if err != nil || time.Since(began) != 2*lease {
 			t.Errorf("beside work that never ends: %v after %v", err, time.Since(began))
 		}
@@ -208,7 +208,7 @@ func TestClientsShareEqually(t *testing.T) {
 			for range goroutines {
 				all.Go(func() {
 					for time.Since(from) < measured {
-						ticket, _ := c.Acquire(t.Context(), Listing, Listing, time.Time{})
+						ticket, _ := c.Await(t.Context(), Listing, Listing, Patience{})
 						at.execute(1)
 						ticket.Release()
 						if since := time.Since(from); since > 0 && since < measured {

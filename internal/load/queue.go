@@ -39,13 +39,8 @@ type waiter struct {
 	admitted      chan Ticket // buffered
 }
 
-// Acquire waits until work is admitted. The ticket has room for least, and for up to most if the client's share allows
-// that. Acquire returns ErrOverloaded at the given time, unless that is zero, and ctx.Err if ctx ends first.
-func (c *Client) Acquire(ctx context.Context, least, most Cost, until time.Time) (Ticket, error) {
-	return c.Await(ctx, least, most, Until(until))
-}
-
-// Await is Acquire with a limit that depends on the queue.
+// Await waits until work is admitted. The ticket has room for least, and for up to most if the client's share allows
+// that. Await returns ErrOverloaded when the Patience ends, unless that is zero, and ctx.Err if ctx ends first.
 func (c *Client) Await(ctx context.Context, least, most Cost, p Patience) (Ticket, error) {
 	t, w := c.enqueue(least, max(least, most))
 	if w == nil {

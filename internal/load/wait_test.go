@@ -211,7 +211,7 @@ func TestLanePausesAfterASlowHugeValue(t *testing.T) {
 			first, _ := c.Lane(hugeCost).TryAcquire(hugeCost)
 			time.AfterFunc(took, first.Release)
 			began := time.Now()
-			_, err := c.Lane(hugeCost).Acquire(t.Context(), hugeCost, hugeCost, time.Time{})
+			_, err := c.Lane(hugeCost).Await(t.Context(), hugeCost, hugeCost, Patience{})
 			if waited := time.Since(began); err != nil || waited != took+pause {
 				t.Errorf("after a value that took %v, the next got %v after %v", took, err, waited)
 			}

@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -52,9 +53,7 @@ const slack = 24 * time.Hour
 
 // NewCertificates returns a certificate source for a server.
 func NewCertificates(keys *Keys, options CertificateOptions) *Certificates {
-	if options.Renew == 0 {
-		options.Renew = 24 * time.Hour
-	}
+	options.Renew = cmp.Or(options.Renew, 24*time.Hour)
 	return &Certificates{keys: keys, options: options}
 }
 

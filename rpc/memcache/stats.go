@@ -3,6 +3,7 @@ package memcache
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"os"
 	"runtime"
 	"slices"
@@ -117,11 +118,7 @@ func connections(s *session) []stat {
 	d := s.door
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	open := make([]*session, 0, len(d.sessions))
-	for other := range d.sessions {
-		open = append(open, other)
-	}
-	slices.SortFunc(open, func(a, b *session) int { return cmp.Compare(a.number, b.number) })
+	open := slices.SortedFunc(maps.Keys(d.sessions), func(a, b *session) int { return cmp.Compare(a.number, b.number) })
 	var stats []stat
 	for _, other := range open {
 		of := strconv.FormatInt(other.number, 10)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"strings"
 
@@ -32,12 +33,7 @@ var commandCommand = command{
 
 // sorted returns all commands by name.
 func (c commands) sorted() []*command {
-	list := make([]*command, 0, len(c))
-	for _, cmd := range c {
-		list = append(list, cmd)
-	}
-	slices.SortFunc(list, func(a, b *command) int { return cmp.Compare(a.Name, b.Name) })
-	return list
+	return slices.SortedFunc(maps.Values(c), func(a, b *command) int { return cmp.Compare(a.Name, b.Name) })
 }
 
 // named returns the commands that COMMAND INFO or DOCS asks for, with nil for an unknown name. Without names it returns

@@ -3,6 +3,7 @@ package resp
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"strings"
@@ -76,12 +77,7 @@ func (c *clients) remove(n *client) {
 func (c *clients) all() []*client {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	list := make([]*client, 0, len(c.byID))
-	for _, n := range c.byID {
-		list = append(list, n)
-	}
-	slices.SortFunc(list, func(a, b *client) int { return cmp.Compare(a.id, b.id) })
-	return list
+	return slices.SortedFunc(maps.Values(c.byID), func(a, b *client) int { return cmp.Compare(a.id, b.id) })
 }
 
 // clients returns the clients that this session may list and kill. An operator sees all of them, and other users see

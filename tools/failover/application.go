@@ -111,12 +111,7 @@ func (a *application) watch(ctx context.Context, file *os.File) {
 }
 
 func (a *application) exited() bool {
-	for _, p := range a.processes {
-		if p.exited() {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(a.processes, (*process).exited)
 }
 
 // progressedSince reports whether the application has finished a task after the given time.

@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/chordkv/chord/internal/base/pace"
 )
 
 // A driver connects a client to a server, and sends the client's requests until the context ends or the connection
@@ -86,7 +88,7 @@ func (cr *crowd) offer(n int) {
 	due := c.due()
 	c.mu.Unlock()
 	if due {
-		notify(c.work)
+		pace.Wake(c.work)
 	}
 }
 
@@ -120,7 +122,7 @@ func (cr *crowd) loop(depth int) {
 		c.refill = depth
 		c.unsent += depth
 		c.mu.Unlock()
-		notify(c.work)
+		pace.Wake(c.work)
 	}
 }
 
@@ -182,19 +184,12 @@ func (c *client) finish(o outcome, n int) {
 	c.inFlight -= n
 	switch {
 	case c.pipelined && c.due():
-		notify(c.work)
+		pace.Wake(c.work)
 	case c.unsent+c.inFlight > 0:
 	case c.refill > 0:
 		c.unsent = c.refill
-		notify(c.work)
+		pace.Wake(c.work)
 	default:
-		notify(c.idle)
-	}
-}
-
-func notify(signal chan<- struct{}) {
-	select {
-	case signal <- struct{}{}:
-	default:
+		pace.Wake(c.idle)
 	}
 }

@@ -1,6 +1,7 @@
 package frontend
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"slices"
@@ -82,9 +83,7 @@ func (d *Directory) Processes() []resp.Process {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	self := processOf(gossip.Member{Identity: d.Identity, Addr: d.Addr, Door: d.door})
-	if self.Port == 0 {
-		self.Port = d.port
-	}
+	self.Port = cmp.Or(self.Port, d.port)
 	list := []resp.Process{self}
 	for _, m := range others {
 		if p := processOf(m); p.Port != 0 && m.Identity.Process != d.Identity.Process && d.lost[m.Addr] != unreachable {

@@ -1,6 +1,7 @@
 package dash
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -136,9 +137,7 @@ func (c *rollCall) answered(p *doctor.Process, answer *chordv1.ObserveResponse) 
 	delete(c.known, p.Addr) // where it had no id
 	describe(p, answer)
 	p.State, p.Seen = doctor.Alive, doctor.TimeOf(time.Now())
-	if p.Since == 0 {
-		p.Since = p.Started
-	}
+	p.Since = cmp.Or(p.Since, p.Started)
 	c.known[p.ID] = p
 	for _, a := range answer.GetKnown() {
 		if id := idOf(a.GetProcess()); c.known[id] == nil && id != p.ID {

@@ -1,6 +1,7 @@
 package dash
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -143,9 +144,7 @@ func (c *collector) take(s *seen, answer *chordv1.ObserveResponse) {
 	nodes := s.Nodes
 	describe(&s.Process, answer)
 	s.Seen, s.Error, s.Hangs, s.Absent = doctor.TimeOf(time.Now()), "", false, false
-	if s.Since == 0 {
-		s.Since = s.Started
-	}
+	s.Since = cmp.Or(s.Since, s.Started)
 	if !slices.Equal(nodes, s.Nodes) {
 		s.nodesChanged = c.change + 1
 	}

@@ -15,8 +15,8 @@ func Occupy(a *load.Admission) (free func()) {
 	var all sync.WaitGroup
 	for range waiters + 2 {
 		all.Go(func() {
-			c := a.NewClient(time.Nanosecond)                              // which leaves no express lane
-			ticket, _ := c.Acquire(ctx, load.Read, load.Read, time.Time{}) // no larger request overtakes it
+			c := a.NewClient(time.Nanosecond)                                // which leaves no express lane
+			ticket, _ := c.Await(ctx, load.Read, load.Read, load.Patience{}) // no larger request overtakes it
 			<-ctx.Done()
 			ticket.Cancel()
 		})

@@ -121,7 +121,7 @@ func (a *attempts) awaitTurn(ctx context.Context, s *server, patience load.Patie
 	if ticket, ok := s.admission.TryAcquire(cost); ok {
 		return ticket, false, nil
 	}
-	ticket, err = s.admission.Acquire(ctx, cost, cost, a.deadline)
+	ticket, err = s.admission.Await(ctx, cost, cost, load.Until(a.deadline))
 	switch {
 	case s.failures.Load() > failures:
 		err = wire.Unreachable(s.addr, "earlier operations have failed", false)
