@@ -21,7 +21,7 @@
 //   - gossip.go, clock.go: failure detection, routes around broken links, and comparing clocks
 //   - upgraded.go: upgrades, and converting records for a downgrade
 //   - localclient.go, doors.go: operations from inside the program, and the Redis and memcached listeners
-//   - eviction.go, pagesweep.go: bounded databases, and the cleanup of large collections
+//   - eviction.go, pagesweep.go: bounded databases (see package evict), and the cleanup of large collections
 //   - recovery.go: "chord recover", and backups
 //   - admin.go, status.go: the endpoints for operators, and what they report
 //   - lab.go: several servers in one program, which can be killed and added at run time

@@ -114,7 +114,7 @@
 // The data directory:
 //
 //   - dir.go: opening and locking the directory.
-//   - identity.go, clock.go: its small files.
+//   - identity.go, clock.go: its identity and its clock. A server's other files belong to internal/host/datadir.
 //   - backup.go, restore.go, inspect.go: backups, restores, and checks of a closed store.
 //   - rebuild.go: replacing a corrupt store with its readable records.
 //   - format.go: raising and lowering the data format.

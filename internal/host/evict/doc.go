@@ -14,4 +14,6 @@
 //     within the free disk space (disk.go). It has the server purge the oldest tombstones early.
 //   - The agreement (agree.go) enables eviction only for databases that the neighboring servers bound too. It also
 //     learns their memory limits, so that a cache fits the smallest of them.
+//
+// A new policy needs a [Policy] in rule.go, which says what it may evict, and a case in index.score, which ranks the keys.
 package evict
