@@ -20,7 +20,7 @@ import (
 // servers change their key in every round trip.
 func TestMemcachedEditsOfBusyKey(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		w := startWard(t, 3, func(cfg *Config) {
+		w := startExaminedRing(t, 3, func(cfg *Config) {
 			cfg.Memcached, cfg.MemcachedTimeout = address.ShiftPort(cfg.Listen, 4), DefaultConfig().MemcachedTimeout
 		})
 		// A new owner with new replicas can refuse increments for a moment, because a retry could have overtaken them.

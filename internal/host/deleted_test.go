@@ -18,7 +18,7 @@ func TestDeletedFilesAreNoticed(t *testing.T) {
 		t.Skip("Windows does not let another program delete the store's open files")
 	}
 	memnet.Bubble(t, func(t *testing.T) {
-		w, cfg := &ward{t: t}, onDisk(t)
+		w, cfg := &examinedRing{t: t}, onDisk(t)
 		first := w.start(cfg, 1)
 		put(t, cfg.Listen, "key", "value")
 		first.crash()

@@ -137,7 +137,7 @@ func TestRestartWithNobodyInReach(t *testing.T) {
 func TestGuestRestartsWithoutRelay(t *testing.T) {
 	testtier.FullOnly(t)
 	memnet.Bubble(t, func(t *testing.T) {
-		w := newTown(t)
+		w := newNATRing(t)
 		relay := w.add("127.0.0.2", "")
 		guest := w.add("127.0.0.3", "home", relay)
 		relay.cfg.WorkOffline, guest.cfg.WorkOffline = true, true

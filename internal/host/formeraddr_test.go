@@ -45,7 +45,7 @@ func TestOtherRingAtFormerAddress(t *testing.T) {
 		moved, other := onDisk(t), inMemory()
 		mustSucceed(t, mustStart(t, moved).end())
 		other.Listen, moved.Listen = moved.Listen, onDisk(t).Listen
-		p := (&ward{t: t}).start(other, 1)
+		p := (&examinedRing{t: t}).start(other, 1)
 		put(t, other.Listen, "key", "value")
 		mustStart(t, moved)
 		if got := p.otherRing.troubles(); len(got) > 0 {
@@ -58,7 +58,7 @@ func TestOtherRingAtFormerAddress(t *testing.T) {
 func TestSalvagedServerMayMove(t *testing.T) {
 	testtier.FullOnly(t)
 	memnet.Bubble(t, func(t *testing.T) {
-		w := startWard(t, 3, func(cfg *Config) { cfg.Store, cfg.Data, cfg.MaxMemory = StorePebble, t.TempDir(), 0 })
+		w := startExaminedRing(t, 3, func(cfg *Config) { cfg.Store, cfg.Data, cfg.MaxMemory = StorePebble, t.TempDir(), 0 })
 		put(t, w.servers[0].cfg.Listen, "key", "value")
 		for _, p := range w.servers {
 			eventually(t, func() error {
@@ -72,7 +72,7 @@ func TestSalvagedServerMayMove(t *testing.T) {
 			p.crash()
 		}
 		w.servers[2].cfg.Listen = "127.0.0.1:7490"
-		var running []*patient
+		var running []*examinedServer
 		for i, p := range w.servers {
 			salvageWithoutManifest(t, p.cfg)
 			running = append(running, w.start(p.cfg, byte(i+1)))

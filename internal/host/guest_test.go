@@ -30,8 +30,8 @@ import (
 	"github.com/chordkv/chord/rpc/access"
 )
 
-// town is an encrypted ring, some of whose machines are behind routers that admit no connection.
-type town struct {
+// natRing is an encrypted ring, some of whose machines are behind routers that admit no connection.
+type natRing struct {
 	t      *testing.T
 	secret string // the path of the file
 	keys   *access.Keys
@@ -40,8 +40,8 @@ type town struct {
 	homes map[string]string // the router of each hidden address
 }
 
-func newTown(t *testing.T) *town {
-	w := &town{t: t, secret: filepath.Join(t.TempDir(), "secret"), homes: map[string]string{}}
+func newNATRing(t *testing.T) *natRing {
+	w := &natRing{t: t, secret: filepath.Join(t.TempDir(), "secret"), homes: map[string]string{}}
 	if err := os.WriteFile(w.secret, []byte(strings.Repeat("5a", 32)), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -69,21 +69,21 @@ func newTown(t *testing.T) *town {
 	return w
 }
 
-func (w *town) homeOf(addr string) string {
+func (w *natRing) homeOf(addr string) string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.homes[addr]
 }
 
 // hide puts a machine behind a router. An empty home makes it reachable.
-func (w *town) hide(r *resident, home string) {
+func (w *natRing) hide(r *natPeer, home string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.homes[r.cfg.Listen] = home
 }
 
-// resident is a peer of a town.
-type resident struct {
+// natPeer is a peer of a natRing.
+type natPeer struct {
 	*laptop
 	here *rpc.Here // of the latest start that has joined the ring; guarded by mu
 	done chan error
@@ -93,8 +93,8 @@ type resident struct {
 }
 
 // add prepares a peer. An empty home makes it reachable.
-func (w *town) add(ip, home string, join ...*resident) *resident {
-	r := &resident{laptop: newLaptop(w.t, ip)}
+func (w *natRing) add(ip, home string, join ...*natPeer) *natPeer {
+	r := &natPeer{laptop: newLaptop(w.t, ip)}
 	r.cfg.Insecure, r.cfg.SecretFile = false, w.secret
 	for _, seed := range join {
 		r.cfg.Join = append(r.cfg.Join, seed.cfg.Listen)
@@ -103,7 +103,7 @@ func (w *town) add(ip, home string, join ...*resident) *resident {
 	return r
 }
 
-func (r *resident) launch() *resident {
+func (r *natPeer) launch() *natPeer {
 	r.mu.Lock()
 	r.here = nil
 	r.mu.Unlock()
@@ -137,14 +137,14 @@ func (r *resident) launch() *resident {
 	return r
 }
 
-func (r *resident) joined() *rpc.Here {
+func (r *natPeer) joined() *rpc.Here {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.here
 }
 
 // await waits until the peer has joined, as a guest or not.
-func (r *resident) await(guest bool) *resident {
+func (r *natPeer) await(guest bool) *natPeer {
 	r.t.Helper()
 	eventually(r.t, func() error {
 		if here := r.joined(); here == nil || network.IsGuest(here.Addr) != guest {
@@ -155,18 +155,18 @@ func (r *resident) await(guest bool) *resident {
 	return r
 }
 
-func (r *resident) do(op node.Op) (node.Result, error) {
+func (r *natPeer) do(op node.Op) (node.Result, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	return r.joined().Do(ctx, op)
 }
 
-var townKeys = []string{"a", "b", "c", "d", "e", "f", "g", "h"}
+var natRingKeys = []string{"a", "b", "c", "d", "e", "f", "g", "h"}
 
 // share writes some keys on one peer, and reads them on the others.
-func share(value string, writer *resident, readers ...*resident) {
+func share(value string, writer *natPeer, readers ...*natPeer) {
 	writer.t.Helper()
-	for _, key := range townKeys {
+	for _, key := range natRingKeys {
 		eventually(writer.t, func() error {
 			_, err := writer.do(node.Op{Kind: node.OpPut, Key: []byte(key), Value: []byte(value)})
 			return err
@@ -177,9 +177,9 @@ func share(value string, writer *resident, readers ...*resident) {
 	}
 }
 
-func (r *resident) wantAll(value string) {
+func (r *natPeer) wantAll(value string) {
 	r.t.Helper()
-	for _, key := range townKeys {
+	for _, key := range natRingKeys {
 		eventually(r.t, func() error {
 			if got, err := r.do(node.Op{Kind: node.OpGet, Key: []byte(key)}); err != nil || string(got.Value) != value {
 				return fmt.Errorf("%s reads %s=%q, %v; want %q\n%s", r.cfg.Listen, key, got.Value, err, value, r.log())
@@ -189,7 +189,7 @@ func (r *resident) wantAll(value string) {
 	}
 }
 
-func (w *town) pass(role access.Role, name string) *access.Pass {
+func (w *natRing) pass(role access.Role, name string) *access.Pass {
 	grant := access.Grant{Role: role, Name: name}
 	if role == access.Client {
 		grant.All = access.ReadAll
@@ -202,7 +202,7 @@ func (w *town) pass(role access.Role, name string) *access.Pass {
 }
 
 // operator returns a client outside all homes.
-func (w *town) operator(entry *resident) *rpc.Client {
+func (w *natRing) operator(entry *natPeer) *rpc.Client {
 	cfg := rpc.DefaultClientConfig(entry.cfg.Listen)
 	cfg.Access = w.pass(access.Operator, "op")
 	c, err := rpc.NewClient(cfg)
@@ -213,7 +213,7 @@ func (w *town) operator(entry *resident) *rpc.Client {
 	return c
 }
 
-func (w *town) conn(addr string, pass *access.Pass, more ...grpc.DialOption) *grpc.ClientConn {
+func (w *natRing) conn(addr string, pass *access.Pass, more ...grpc.DialOption) *grpc.ClientConn {
 	conn, err := rpc.NewConn(addr, append(rpc.WithPass(pass), more...)...)
 	if err != nil {
 		w.t.Fatal(err)
@@ -223,7 +223,7 @@ func (w *town) conn(addr string, pass *access.Pass, more ...grpc.DialOption) *gr
 }
 
 // awaitFinding waits until doctor reports a finding whose text has all the given parts.
-func (w *town) awaitFinding(entry *resident, id string, parts ...string) {
+func (w *natRing) awaitFinding(entry *natPeer, id string, parts ...string) {
 	w.t.Helper()
 	c := w.operator(entry)
 	eventually(w.t, func() error {
@@ -241,7 +241,7 @@ func (w *town) awaitFinding(entry *resident, id string, parts ...string) {
 }
 
 // relayAndGuests starts a reachable peer and two guests in separate homes, which share the value "1".
-func (w *town) relayAndGuests() (relay, a, b *resident) {
+func (w *natRing) relayAndGuests() (relay, a, b *natPeer) {
 	relay = w.add("127.0.0.2", "").launch().await(false)
 	a, b = w.add("127.0.0.3", "a", relay), w.add("127.0.0.4", "b", relay)
 	a.cfg.PeerToPeer = false // which it adopts
@@ -260,7 +260,7 @@ func (w *town) relayAndGuests() (relay, a, b *resident) {
 
 func TestPeersBehindNAT(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		w := newTown(t)
+		w := newNATRing(t)
 		relay, a, b := w.relayAndGuests()
 		name := a.joined().Addr
 		if log := relay.log(); strings.Contains(log, a.cfg.Listen) {
@@ -331,7 +331,7 @@ func unplug(h memnet.Host, down bool) {
 func TestGuestsAndRelaysComeAndGo(t *testing.T) {
 	testtier.FullOnly(t)
 	memnet.Run(t, "a reachable peer joins, and replaces a relay that falls silent", func(t *testing.T) {
-		w := newTown(t)
+		w := newNATRing(t)
 		first, a, b := w.relayAndGuests()
 		second := w.add("127.0.0.5", "", first).launch().await(false)
 		w.awaitFinding(second, "relayed", a.joined().Addr, "through "+first.cfg.Listen+" and "+second.cfg.Listen)
@@ -346,7 +346,7 @@ func TestGuestsAndRelaysComeAndGo(t *testing.T) {
 		first.wantAll("2")
 	})
 	memnet.Run(t, "a guest sleeps, restarts and crashes", func(t *testing.T) {
-		w := newTown(t)
+		w := newNATRing(t)
 		relay, a, b := w.relayAndGuests()
 		name := a.joined().Addr
 		unplug(memnet.Server(1), true)
@@ -364,9 +364,9 @@ func TestGuestsAndRelaysComeAndGo(t *testing.T) {
 		}
 	})
 	memnet.Run(t, "the whole ring restarts", func(t *testing.T) {
-		w := newTown(t)
+		w := newNATRing(t)
 		relay, a, b := w.relayAndGuests()
-		for _, r := range []*resident{relay, a, b} {
+		for _, r := range []*natPeer{relay, a, b} {
 			r.crash()
 		}
 		a.launch()
@@ -381,7 +381,7 @@ func TestGuestsAndRelaysComeAndGo(t *testing.T) {
 	// Without a notice, a peer that reaches nobody never gives up on the other replica.
 	for name, guestStops := range map[string]bool{"a guest's exit is announced": true, "a relay's exit is announced": false} {
 		memnet.Run(t, name, func(t *testing.T) {
-			w := newTown(t)
+			w := newNATRing(t)
 			stays := w.add("127.0.0.2", "")
 			stops := w.add("127.0.0.3", "a", stays)
 			stays.cfg.LeaveOnStop, stops.cfg.LeaveOnStop = false, false
@@ -398,7 +398,7 @@ func TestGuestsAndRelaysComeAndGo(t *testing.T) {
 		})
 	}
 	memnet.Run(t, "a copy of a guest stays out", func(t *testing.T) {
-		w := newTown(t)
+		w := newNATRing(t)
 		relay, a, b := w.relayAndGuests()
 		a.stop()
 		twin := w.add("127.0.0.9", "twin", relay)
@@ -416,7 +416,7 @@ func TestGuestsAndRelaysComeAndGo(t *testing.T) {
 func TestRoleFollowsTheNetwork(t *testing.T) {
 	testtier.FullOnly(t)
 	memnet.Run(t, "two peers in one home", func(t *testing.T) {
-		w := newTown(t)
+		w := newNATRing(t)
 		relay := w.add("203.0.113.1", "").launch().await(false)
 		a := w.add("192.168.1.10", "home", relay).launch().await(true)
 		b := w.add("192.168.1.11", "home", relay).launch().await(true)
@@ -441,7 +441,7 @@ func TestRoleFollowsTheNetwork(t *testing.T) {
 		share("2", b.await(true), a, relay)
 	})
 	memnet.Run(t, "a peer in the relay's home", func(t *testing.T) {
-		w := newTown(t)
+		w := newNATRing(t)
 		relay := w.add("203.0.113.1", "").launch().await(false)
 		beside := w.add("192.168.1.10", "", relay).launch().await(false)
 		stack := network.Current()
@@ -466,7 +466,7 @@ func TestRoleFollowsTheNetwork(t *testing.T) {
 		"not a peer":    {func(relay, c *Config) { relay.PeerToPeer, c.PeerToPeer = false, false }, "cannot connect back"},
 	} {
 		memnet.Run(t, name, func(t *testing.T) {
-			w := newTown(t)
+			w := newNATRing(t)
 			relay := w.add("203.0.113.1", "")
 			hidden := w.add("192.168.1.10", "home", relay)
 			c.change(&relay.cfg, &hidden.cfg)
@@ -483,9 +483,9 @@ func TestRoleFollowsTheNetwork(t *testing.T) {
 func TestPubSubReachesGuests(t *testing.T) {
 	testtier.FullOnly(t)
 	memnet.Bubble(t, func(t *testing.T) {
-		w := newTown(t)
+		w := newNATRing(t)
 		relay := w.add("127.0.0.2", "")
-		peers := []*resident{relay, w.add("127.0.0.3", "a", relay), w.add("127.0.0.4", "b", relay)}
+		peers := []*natPeer{relay, w.add("127.0.0.3", "a", relay), w.add("127.0.0.4", "b", relay)}
 		token, err := w.keys.NewToken(access.Grant{Role: access.Operator, Name: "op"}, time.Now(), time.Hour)
 		if err != nil {
 			t.Fatal(err)
@@ -495,7 +495,7 @@ func TestPubSubReachesGuests(t *testing.T) {
 			r.launch().await(i > 0)
 		}
 		time.Sleep(10 * time.Second)
-		send := func(r *resident, command string) (expect func(line string)) {
+		send := func(r *natPeer, command string) (expect func(line string)) {
 			conn, err := network.Dial(t.Context(), "tcp", r.cfg.Resp)
 			if err != nil {
 				t.Fatal(err)
@@ -537,16 +537,16 @@ func TestGuestsOnThinUplinks(t *testing.T) {
 			h.SetUplink(memnet.Link{Delay: 20 * time.Millisecond, Rate: 5 * memnet.Mbit, Queue: 100 * time.Millisecond})
 			defer h.SetUplink(memnet.Link{})
 		}
-		w := newTown(t)
+		w := newNATRing(t)
 		relay, a, b := w.relayAndGuests()
 		time.Sleep(30 * time.Second)
-		peers := []*resident{relay, a, b}
+		peers := []*natPeer{relay, a, b}
 		before := []int{len(relay.log()), len(a.log()), len(b.log())}
 		var writing sync.WaitGroup
 		value := bytes.Repeat([]byte("v"), 1<<20)
 		writing.Go(func() {
 			c := patientClient(t, a.joined().Addr, a.joined())
-			for _, key := range townKeys {
+			for _, key := range natRingKeys {
 				if _, err := c.Put(t.Context(), []byte("large "+key), value, node.LevelAll); err != nil {
 					t.Error(err)
 				}
@@ -554,7 +554,7 @@ func TestGuestsOnThinUplinks(t *testing.T) {
 		})
 		c := patientClient(t, b.joined().Addr, b.joined())
 		for range 30 {
-			for _, key := range townKeys {
+			for _, key := range natRingKeys {
 				if _, err := c.Put(t.Context(), []byte(key), nil, node.LevelQuorum); err != nil {
 					t.Error(err)
 				}
@@ -575,8 +575,8 @@ func TestFiftyPeers(t *testing.T) {
 	testtier.FullOnly(t)
 	for _, reachable := range []int{1, 12} {
 		memnet.Run(t, fmt.Sprint(reachable, " reachable"), func(t *testing.T) {
-			w := newTown(t)
-			peers := []*resident{w.add("203.0.113.1", "").launch().await(false)}
+			w := newNATRing(t)
+			peers := []*natPeer{w.add("203.0.113.1", "").launch().await(false)}
 			for i := 1; i < 50; i++ {
 				r := w.add(fmt.Sprint("203.0.113.", i+1), "", peers[0])
 				guest := i%4 != 0 || i/4 >= reachable
@@ -609,7 +609,7 @@ func TestFiftyPeers(t *testing.T) {
 func TestFormerGuestGossips(t *testing.T) {
 	testtier.FullOnly(t)
 	memnet.Bubble(t, func(t *testing.T) {
-		w := newTown(t)
+		w := newNATRing(t)
 		relay := w.add("203.0.113.1", "").launch().await(false)
 		r := w.add("192.168.1.10", "home", relay).launch().await(true)
 		r.connect("203.0.113.2")
@@ -626,7 +626,7 @@ func TestGuestKeepsItsFirstName(t *testing.T) {
 	testtier.FullOnly(t)
 	for name, startedBefore := range map[string]bool{"at the first start": false, "after a start without a ring": true} {
 		memnet.Run(t, name, func(t *testing.T) {
-			w := newTown(t)
+			w := newNATRing(t)
 			relay := w.add("127.0.0.2", "")
 			guest := w.add("127.0.0.3", "a", relay)
 			if startedBefore {
@@ -647,7 +647,7 @@ func TestGuestKeepsItsFirstName(t *testing.T) {
 func TestSilentSeedDoesNotDelayOrdinaryJoin(t *testing.T) {
 	testtier.FullOnly(t)
 	memnet.Bubble(t, func(t *testing.T) {
-		w := newTown(t)
+		w := newNATRing(t)
 		first, silent := w.add("127.0.0.2", ""), w.add("127.0.0.9", "gone")
 		first.cfg.PeerToPeer = false
 		first.launch().await(false)
@@ -668,7 +668,7 @@ func TestForwardedClientsCountAsClients(t *testing.T) {
 	testtier.FullOnly(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		const limit = 256 // of a relay, for the connections of clients to one guest
-		w := newTown(t)
+		w := newNATRing(t)
 		first := w.add("127.0.0.2", "").launch().await(false)
 		reachable := []string{first.cfg.Listen}
 		for i := range 3 {

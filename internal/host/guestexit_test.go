@@ -31,7 +31,7 @@ func TestExitIsAnnouncedWithoutTimeLeft(t *testing.T) {
 		"a relay at its last chance":   {false, time.Minute, ended},
 	} {
 		memnet.Run(t, name, func(t *testing.T) {
-			w := newTown(t)
+			w := newNATRing(t)
 			relay := w.add("127.0.0.2", "")
 			guest := w.add("127.0.0.3", "a", relay)
 			stops, stays, link := relay, guest, memnet.Server(0)
@@ -55,7 +55,7 @@ func TestExitIsAnnouncedWithoutTimeLeft(t *testing.T) {
 }
 
 // wantSoleRelay checks that a relay refuses to leave, and keeps its data when it is then stopped.
-func (w *town) wantSoleRelay(relay *resident) {
+func (w *natRing) wantSoleRelay(relay *natPeer) {
 	w.t.Helper()
 	const want = "only relay of 2 others"
 	ctx, cancel := context.WithTimeout(w.t.Context(), time.Minute)
@@ -73,7 +73,7 @@ func (w *town) wantSoleRelay(relay *resident) {
 func TestWhichRelayMayLeave(t *testing.T) {
 	testtier.FullOnly(t)
 	memnet.Run(t, "one of two guests sleeps", func(t *testing.T) {
-		w := newTown(t)
+		w := newNATRing(t)
 		relay, a, b := w.relayAndGuests()
 		unplug(memnet.Server(2), true)
 		defer unplug(memnet.Server(2), false)
@@ -83,9 +83,9 @@ func TestWhichRelayMayLeave(t *testing.T) {
 		share("2", relay.launch().await(false), a, b)
 	})
 	memnet.Run(t, "one of two guests has left", func(t *testing.T) {
-		w := newTown(t)
+		w := newNATRing(t)
 		relay, a, b := w.relayAndGuests()
-		for _, r := range []*resident{b, relay} {
+		for _, r := range []*natPeer{b, relay} {
 			time.Sleep(20 * time.Second)
 			r.stop()
 			if log := r.log(); !strings.Contains(log, "left the ring") {
@@ -95,7 +95,7 @@ func TestWhichRelayMayLeave(t *testing.T) {
 		a.wantAll("1")
 	})
 	memnet.Run(t, "a guest responds at its former address", func(t *testing.T) {
-		w := newTown(t)
+		w := newNATRing(t)
 		relay := w.add("203.0.113.1", "").launch().await(false)
 		beside := w.add("192.168.1.10", "", relay).launch().await(false)
 		stack := network.Current()

@@ -19,7 +19,7 @@ import (
 func TestHoldDataFormat(t *testing.T) {
 	for _, n := range testtier.Pick([]int{1}, []int{1, 3}) {
 		memnet.Run(t, fmt.Sprint(n), func(t *testing.T) {
-			w := &ward{t: t}
+			w := &examinedRing{t: t}
 			for i := range n {
 				cfg := onDisk(t)
 				if i == 0 {
@@ -96,7 +96,7 @@ func wantRefusalsKeepFormat(t *testing.T, cfg Config) {
 // A new server knows nothing of its ring's switch, so neither a request nor its flag may hold a ring of format 9.
 func TestNewServerCannotHoldSwitchedRing(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		w, seed, cfg := &ward{t: t}, onDisk(t), onDisk(t)
+		w, seed, cfg := &examinedRing{t: t}, onDisk(t), onDisk(t)
 		first := w.start(seed, 1)
 		eventually(t, func() error { return upgraded(t, seed.Listen) })
 		first.crash()

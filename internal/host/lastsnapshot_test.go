@@ -11,8 +11,8 @@ import (
 // Every replica reports the last snapshot of its own ring, also after the ring has lost its quorum.
 func TestLastSnapshotMetric(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		w := startWard(t, 3, func(*Config) {})
-		wantMetric := func(servers []*patient, want int64) {
+		w := startExaminedRing(t, 3, func(*Config) {})
+		wantMetric := func(servers []*examinedServer, want int64) {
 			t.Helper()
 			for _, p := range servers {
 				began, got := time.Now(), -1.0

@@ -21,8 +21,8 @@ import (
 )
 
 // startOfflinePeers starts two peers that can work offline.
-func startOfflinePeers(t *testing.T, change func(*Config)) (w *ward, first, second *patient) {
-	w = &ward{t: t}
+func startOfflinePeers(t *testing.T, change func(*Config)) (w *examinedRing, first, second *examinedServer) {
+	w = &examinedRing{t: t}
 	one, two := newLaptop(t, "10.0.0.1").cfg, newLaptop(t, "10.0.0.2", "10.0.0.1:7400").cfg
 	for _, cfg := range []*Config{&one, &two} {
 		cfg.WorkOffline, cfg.Sync = true, "always"
@@ -121,7 +121,7 @@ func TestClientWaitsForItsStartingPeer(t *testing.T) {
 		w, first, second := startOfflinePeers(t, func(*Config) {})
 		cfg := first.cfg
 		cfg.Listen, cfg.Data, cfg.Join = "10.0.0.3:7400", t.TempDir(), []string{first.cfg.Listen}
-		others := []*patient{second, w.start(cfg, 3)}
+		others := []*examinedServer{second, w.start(cfg, 3)}
 		cfg.Listen, cfg.Data = "10.0.0.4:7400", t.TempDir()
 		last := w.start(cfg, 4)
 		time.Sleep(20 * time.Second)

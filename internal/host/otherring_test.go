@@ -17,7 +17,7 @@ import (
 func TestSecondEncryptedRing(t *testing.T) {
 	for _, sameSecret := range testtier.Pick([]bool{true}, []bool{true, false}) {
 		memnet.Run(t, fmt.Sprint(sameSecret), func(t *testing.T) {
-			w, one := &ward{t: t}, inMemory()
+			w, one := &examinedRing{t: t}, inMemory()
 			one.Listen, one.TLS, one.SecretFile = "127.0.0.1:7400", TLSOn, filepath.Join(t.TempDir(), "secret")
 			write(t, one.SecretFile, access.NewSecret().Hex())
 			two := one

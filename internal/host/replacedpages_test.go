@@ -19,14 +19,14 @@ import (
 // listPeers is two peers that have a list with pages.
 type listPeers struct {
 	t        *testing.T
-	peers    [2]*patient
+	peers    [2]*examinedServer
 	key      []byte
 	elements [][]byte
 }
 
 func startListPeers(t *testing.T) *listPeers {
 	l := &listPeers{t: t, key: []byte("list"), elements: slices.Repeat([][]byte{make([]byte, 3000)}, 30)}
-	w := &ward{t: t}
+	w := &examinedRing{t: t}
 	for i, cfg := range []Config{newLaptop(t, "127.0.0.2").cfg, newLaptop(t, "127.0.0.3", "127.0.0.2:7400").cfg} {
 		l.peers[i] = w.start(cfg, byte(i+1))
 	}
@@ -36,11 +36,11 @@ func startListPeers(t *testing.T) *listPeers {
 	return l
 }
 
-func (l *listPeers) ringOf(p *patient) collection.Ring {
+func (l *listPeers) ringOf(p *examinedServer) collection.Ring {
 	return func(ops []node.Op) []node.Answer { return rpc.DoAll(l.t.Context(), p.core.Do, ops) }
 }
 
-func (l *listPeers) must(p *patient, op node.Op) node.Result {
+func (l *listPeers) must(p *examinedServer, op node.Op) node.Result {
 	l.t.Helper()
 	op.Key = l.key
 	r, err := p.core.Do(l.t.Context(), op)
@@ -51,7 +51,7 @@ func (l *listPeers) must(p *patient, op node.Op) node.Result {
 }
 
 // update changes the list like a writer that crashes, either after it has stored the head or before.
-func (l *listPeers) update(p *patient, storeHead bool, change func(*collection.Collection)) {
+func (l *listPeers) update(p *examinedServer, storeHead bool, change func(*collection.Collection)) {
 	l.t.Helper()
 	c, _ := collection.Open(node.List, l.key, l.must(p, node.Op{Kind: node.OpGet}).Value, l.ringOf(p), collection.SizesFor(256<<10))
 	change(c)
@@ -65,7 +65,7 @@ func (l *listPeers) update(p *patient, storeHead bool, change func(*collection.C
 }
 
 // pages returns the list's pages in the store of a peer.
-func (l *listPeers) pages(p *patient) (set collection.PageSet) {
+func (l *listPeers) pages(p *examinedServer) (set collection.PageSet) {
 	l.t.Helper()
 	sets, _, _, err := p.process.newPageSweeper().list(l.t.Context(), ring.FullArc(), node.Cursor{})
 	if err != nil {

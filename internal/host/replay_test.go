@@ -13,7 +13,7 @@ import (
 // nothing for an operator.
 func TestHarmlessReturn(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		w, one, two := &ward{t: t}, newLaptop(t, "10.0.0.1").cfg, newLaptop(t, "10.0.0.2", "10.0.0.1:7400").cfg
+		w, one, two := &examinedRing{t: t}, newLaptop(t, "10.0.0.1").cfg, newLaptop(t, "10.0.0.2", "10.0.0.1:7400").cfg
 		two.Sync = "always"
 		first, second := w.start(one, 1), w.start(two, 2)
 		time.Sleep(10 * time.Second)

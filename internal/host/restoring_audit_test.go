@@ -24,7 +24,7 @@ func afterLoad(to restore.Ring, records int, f func()) restore.Ring {
 // A ring that has lost acknowledged records stays closed, and the same restore then completes it.
 func TestRestoreNoticesLostServer(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		w, cfg := &ward{t: t}, inMemory()
+		w, cfg := &examinedRing{t: t}, inMemory()
 		cfg.Listen, cfg.Replicas, cfg.ForgetDead = "127.0.0.1:7400", 1, 3*time.Second
 		first := w.start(cfg, 1)
 		cfg.Listen, cfg.Join = "127.0.0.1:7410", []string{cfg.Listen}

@@ -36,7 +36,7 @@ func TestSalvagedRecordsSurviveRecovery(t *testing.T) {
 	testtier.FullOnly(t)
 	for _, salvaged := range []int{1, 2} {
 		memnet.Run(t, fmt.Sprint(salvaged), func(t *testing.T) {
-			w := startWard(t, 3, func(cfg *Config) { cfg.Store, cfg.Data, cfg.MaxMemory = StorePebble, t.TempDir(), 0 })
+			w := startExaminedRing(t, 3, func(cfg *Config) { cfg.Store, cfg.Data, cfg.MaxMemory = StorePebble, t.TempDir(), 0 })
 			eventually(t, func() error { // the first server has no --join, so it finds the third only by a saved address
 				if peers := w.servers[0].data.Peers(); len(peers) < 2 {
 					return fmt.Errorf("the first server has saved only the peers %v", peers)
@@ -47,7 +47,7 @@ func TestSalvagedRecordsSurviveRecovery(t *testing.T) {
 			put(t, w.servers[0].cfg.Listen, "missed", "value")
 			w.servers[0].crash()
 			w.servers[1].crash()
-			running := []*patient{w.start(w.servers[2].cfg, 3)}
+			running := []*examinedServer{w.start(w.servers[2].cfg, 3)}
 			for i, p := range w.servers[:salvaged] {
 				salvageWithoutManifest(t, p.cfg)
 				running = append(running, w.start(p.cfg, byte(i+1)))
@@ -74,7 +74,7 @@ func TestSalvagedRecordsSurviveRecovery(t *testing.T) {
 func TestSalvagedMajorityMergesWithRestoredCopy(t *testing.T) {
 	testtier.FullOnly(t)
 	memnet.Bubble(t, func(t *testing.T) {
-		w := startWard(t, 3, func(cfg *Config) { cfg.Store, cfg.Data, cfg.MaxMemory = StorePebble, t.TempDir(), 0 })
+		w := startExaminedRing(t, 3, func(cfg *Config) { cfg.Store, cfg.Data, cfg.MaxMemory = StorePebble, t.TempDir(), 0 })
 		put(t, w.servers[0].cfg.Listen, "deleted", "value")
 		time.Sleep(time.Second) // until all have the key, and have saved their peers
 		w.servers[2].crash()

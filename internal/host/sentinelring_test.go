@@ -45,14 +45,14 @@ func namedMaster(t *testing.T, sentinel string) string {
 }
 
 // awaitMaster waits until the Sentinels of some servers name one of those servers, and returns its index.
-func awaitMaster(t *testing.T, servers ...*patient) (master int) {
+func awaitMaster(t *testing.T, servers ...*examinedServer) (master int) {
 	t.Helper()
 	eventually(t, func() error {
 		owners, err := servers[0].directory.Owners(t.Context(), 0)
 		if err != nil {
 			return err
 		}
-		master = slices.IndexFunc(servers, func(p *patient) bool { return p.cfg.Listen == owners[0] })
+		master = slices.IndexFunc(servers, func(p *examinedServer) bool { return p.cfg.Listen == owners[0] })
 		for _, p := range servers {
 			if named := namedMaster(t, p.cfg.RespSentinel); master < 0 || named != servers[master].cfg.RespSingle {
 				return fmt.Errorf("%s names %q, but the owner is %s", p.cfg.RespSentinel, named, owners[0])
@@ -99,7 +99,7 @@ func (m *multiplexer) targets() []string {
 func TestStackExchangeModelUsesOneServer(t *testing.T) {
 	testtier.FullOnly(t)
 	memnet.Bubble(t, func(t *testing.T) {
-		w := startWard(t, 3, withSentinel)
+		w := startExaminedRing(t, 3, withSentinel)
 		master := awaitMaster(t, w.servers...)
 		others := slices.Delete(slices.Clone(w.servers), master, master+1)
 		sentinel := others[0].cfg.RespSentinel
@@ -132,7 +132,7 @@ func TestStackExchangeModelUsesOneServer(t *testing.T) {
 // Clients and monitoring tools see mapped ports, a server that leaves, and a server that fails.
 func TestRolesFollowTheRing(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		w := startWard(t, 4, func(cfg *Config) {
+		w := startExaminedRing(t, 4, func(cfg *Config) {
 			withSentinel(cfg)
 			cfg.RespReplica = address.ShiftPort(cfg.Listen, 6)
 			for _, addr := range []string{cfg.RespSingle, cfg.RespSentinel, cfg.RespReplica} {
@@ -172,7 +172,7 @@ func TestRolesFollowTheRing(t *testing.T) {
 // A healthy server that owns no keys must not look like a master that has lost its replicas, because that raises alerts.
 func TestServerWithoutRangesHasReplicas(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		w := startWard(t, 3, withSentinel)
+		w := startExaminedRing(t, 3, withSentinel)
 		d := w.servers[0].directory
 		await := func(want int) {
 			eventually(t, func() error {

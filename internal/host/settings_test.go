@@ -13,7 +13,7 @@ import (
 func TestSharedSettings(t *testing.T) { memnet.Bubble(t, testSharedSettings) }
 
 func testSharedSettings(t *testing.T) {
-	w := &ward{t: t}
+	w := &examinedRing{t: t}
 	usual, odd, cache := onDisk(t), onDisk(t), inMemory()
 	usual.Listen, usual.Sync = "127.0.0.1:7400", "always"
 	odd.Join, cache.Join = []string{usual.Listen}, []string{usual.Listen}

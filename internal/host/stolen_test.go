@@ -16,13 +16,13 @@ import (
 func TestStolenPeer(t *testing.T) {
 	testtier.FullOnly(t)
 	memnet.Bubble(t, func(t *testing.T) {
-		w := &ward{t: t}
+		w := &examinedRing{t: t}
 		var cfg [3]Config
 		for i, ip := range []string{"10.0.0.1", "10.0.0.2", "10.0.0.3"} {
 			cfg[i] = newLaptop(t, ip).cfg
 			cfg[i].Insecure, cfg[i].Sync = false, "always"
 		}
-		join := func(i, through int) *patient {
+		join := func(i, through int) *examinedServer {
 			kept, err := access.ReadFile(cfg[through].Data)
 			mustSucceed(t, err)
 			token, err := access.NewKeys(kept.Secrets).NewToken(access.Grant{Role: access.Process}, time.Now(), time.Hour)
@@ -30,7 +30,7 @@ func TestStolenPeer(t *testing.T) {
 			cfg[i].Join, cfg[i].Token = []string{cfg[through].Listen}, token.Text()
 			return w.start(cfg[i], byte(i+1))
 		}
-		do := func(p *patient, kind node.Kind, value string) (string, error) {
+		do := func(p *examinedServer, kind node.Kind, value string) (string, error) {
 			op := node.Op{Kind: kind, Key: []byte("k")}
 			if kind == node.OpPut {
 				op.Value = []byte(value)
@@ -42,7 +42,7 @@ func TestStolenPeer(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		_, err := do(first, node.OpPut, "v")
 		mustSucceed(t, err)
-		for _, p := range []*patient{stolen, first, second} {
+		for _, p := range []*examinedServer{stolen, first, second} {
 			p.crash()
 		}
 

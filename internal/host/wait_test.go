@@ -18,7 +18,7 @@ import (
 
 func withRedis(cfg *Config) { cfg.Resp = address.ShiftPort(cfg.Listen, 3) }
 
-func (p *patient) redis(t *testing.T) *redisClient {
+func (p *examinedServer) redis(t *testing.T) *redisClient {
 	t.Helper()
 	awaitReply(t, p.cfg.Resp, "PONG", "PING")
 	c, err := network.Dial(t.Context(), "tcp", p.cfg.Resp)
@@ -30,7 +30,7 @@ func (p *patient) redis(t *testing.T) *redisClient {
 }
 
 // ownedKey returns a key that the server owns.
-func (p *patient) ownedKey() string {
+func (p *examinedServer) ownedKey() string {
 	for i := 0; ; i++ {
 		key := fmt.Sprint("key", i)
 		if slices.ContainsFunc(p.core.OwnedArcs(), func(arc ring.Arc) bool { return arc.Contains(ring.BySlot.Of([]byte(key))) }) {
@@ -40,7 +40,7 @@ func (p *patient) ownedKey() string {
 }
 
 // stores reports whether the server's own store has a value.
-func (p *patient) stores(key, value string) bool {
+func (p *examinedServer) stores(key, value string) bool {
 	r, _, err := p.data.Records.GetAt(ring.BySlot.Of([]byte(key)), []byte(key))
 	return err == nil && string(r.Value) == value
 }
@@ -57,7 +57,7 @@ func wantWait(t *testing.T, c *redisClient, replicas int, timeout time.Duration,
 
 func TestWaitNoticesNewReplicas(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		w := &ward{t: t}
+		w := &examinedRing{t: t}
 		w.grow(1, withRedis)
 		c := w.servers[0].redis(t)
 		for i := range 30 { // more slots than a connection remembers
@@ -83,7 +83,7 @@ func TestWaitNoticesNewReplicas(t *testing.T) {
 
 func TestWaitForReplicaOutsideQuorum(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		w := startWard(t, 3, withRedis)
+		w := startExaminedRing(t, 3, withRedis)
 		key, c, last := w.servers[0].ownedKey(), w.servers[1].redis(t), w.servers[2]
 		check := func(value string, tooShort time.Duration, heal func()) {
 			t.Helper()
@@ -108,11 +108,11 @@ func TestWaitForReplicaOutsideQuorum(t *testing.T) {
 // A server that is down lowers the reply only for the keys that it replicates.
 func TestWaitIgnoresOtherKeyRanges(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		w := startWard(t, 4, withRedis)
+		w := startExaminedRing(t, 4, withRedis)
 		key, c := w.servers[0].ownedKey(), w.servers[0].redis(t)
 		c.do("SET", key, "old")
 		wantWait(t, c, 2, time.Minute, 2)
-		down := w.servers[slices.IndexFunc(w.servers, func(p *patient) bool { return !p.stores(key, "old") })]
+		down := w.servers[slices.IndexFunc(w.servers, func(p *examinedServer) bool { return !p.stores(key, "old") })]
 		replicated := down.ownedKey()
 		down.crash()
 		c.do("SET", key, "new")
@@ -126,7 +126,7 @@ func TestWaitIgnoresOtherKeyRanges(t *testing.T) {
 // With a write quorum of one, a failover can lose a write. The next owner's replicas are nevertheless in sync.
 func TestWaitAfterLostWrite(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		w := &ward{t: t}
+		w := &examinedRing{t: t}
 		w.grow(3, func(cfg *Config) { withRedis(cfg); cfg.WriteQuorum = 1 })
 		time.Sleep(10 * time.Second) // until the key ranges have their final owners
 		key, c := w.servers[0].ownedKey(), w.servers[1].redis(t)
@@ -146,7 +146,7 @@ func TestWaitAfterLostWrite(t *testing.T) {
 // With a write quorum of one, an owner that is cut off still acknowledges writes after its successor's election.
 func TestWaitAfterWriteAtDeposedOwner(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		w := &ward{t: t}
+		w := &examinedRing{t: t}
 		w.grow(3, func(cfg *Config) { withRedis(cfg); cfg.WriteQuorum = 1 })
 		time.Sleep(10 * time.Second) // until the key ranges have their final owners
 		deposed := w.servers[0]
@@ -186,7 +186,7 @@ func TestWaitAfterForcedElection(t *testing.T) {
 
 func testWaitAfterForcedElection(t *testing.T, forgetDead time.Duration) {
 	memnet.Bubble(t, func(t *testing.T) {
-		w := startWard(t, 3, func(cfg *Config) { withRedis(cfg); cfg.ForgetDead = forgetDead })
+		w := startExaminedRing(t, 3, func(cfg *Config) { withRedis(cfg); cfg.ForgetDead = forgetDead })
 		owner := w.servers[0]
 		key := w.servers[1].ownedKey()
 		w.servers[1].crash()
@@ -206,7 +206,7 @@ func testWaitAfterForcedElection(t *testing.T, forgetDead time.Duration) {
 }
 
 // wantNoCount checks that the server counts no replicas for a write that another server has just acknowledged.
-func (p *patient) wantNoCount(t *testing.T, key string, origin uint64) {
+func (p *examinedServer) wantNoCount(t *testing.T, key string, origin uint64) {
 	t.Helper()
 	place := ring.BySlot.Of([]byte(key))
 	arcs := []ring.Arc{{After: place.Prev(), Through: place}}
@@ -219,7 +219,7 @@ func (p *patient) wantNoCount(t *testing.T, key string, origin uint64) {
 // An owner that has been cut off may have a successor, whose writes it does not know.
 func TestIsolatedOwnerCountsNoReplicas(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		w := startWard(t, 3, withRedis)
+		w := startExaminedRing(t, 3, withRedis)
 		owner := w.servers[0].core
 		count := func() (census.ReplicaCount, error) {
 			_, n, err := owner.Internal(contract.InModule{}).Census().CountReplicas(t.Context(), owner.OwnedArcs()[:1], census.ReplicaQuery{})
