@@ -13,16 +13,15 @@ import (
 	"github.com/chordkv/chord/cmd/chord/internal/format"
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/node"
-	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/chunk"
 )
 
 // This file is mget, mput and mdel: operations on many keys, each with an outcome of its own.
 
 const batchLong = `
-The batch is not atomic: each key succeeds or fails on its own, and failures are reported. If all
-failed keys have the same kind of error, the command exits with that error's code. If the errors
-differ, it exits with code 1.`
+The batch is not atomic: each key succeeds or fails on its own. Keys that time out are retried while
+others succeed, and failures are reported. If all failed keys have the same kind of error, the
+command exits with that error's code. If the errors differ, it exits with code 1.`
 
 func newMGet(a *app) *cobra.Command {
 	var in batchInput
@@ -297,7 +296,7 @@ func (m *batch) add(ctx context.Context, p format.Pair) error {
 
 // flush carries out what is waiting and shows what became of it.
 func (m *batch) flush(ctx context.Context) error {
-	answers := rpc.DoAll(ctx, m.c.Do, m.ops)
+	answers := m.doPage(ctx)
 	if err := ctx.Err(); err != nil {
 		return err
 	}
