@@ -100,6 +100,9 @@ const (
 	// resumeTurn is how long a server defers to each waiting server with a lower ID. The wait is limited because that
 	// server may never restart the ring. It may be leaving, or know only peers that have been removed.
 	resumeTurn = 30 * time.Second
+	// foundersFingerDelay gives gossip the time to fill the routing tables of many founders. They start with correct
+	// fingers, and measuring the candidates for faster ones by RPC would connect most pairs of them.
+	foundersFingerDelay = time.Minute
 )
 
 // Enter connects the server to a ring. It joins a running ring, restarts a ring whose servers were all stopped, or
@@ -209,6 +212,9 @@ func (j *Joiner) foundRing(old ClusterID, base []Candidate) error {
 	}
 	if err != nil {
 		return err
+	}
+	if len(base) > manyFounders {
+		j.Process.ring.PostponeFingers(foundersFingerDelay)
 	}
 	return j.Process.Bootstrap(members)
 }

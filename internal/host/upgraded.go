@@ -41,7 +41,7 @@ func (p *process) watchReleases(events *node.Events) {
 	events.NeighborsChanged = func(before, after ring.View) {
 		next(before, after)
 		succs := after.Succs
-		if p.gossipShowsOldServers() {
+		if p.gossipShowsOldServers() || p.awaitsSurvey() {
 			succs = succs[:min(len(succs), 1)]
 		}
 		for _, r := range append([]ring.Ref{after.Pred}, succs...) {
@@ -59,6 +59,12 @@ func (p *process) gossipShowsOldServers() bool {
 	return p.gossipListener != nil && p.upgrade.Complete() && step.Stable() && step.Format() == dataformat.Current
 }
 
+// awaitsSurvey reports whether the server is one of many founders whose survey has not finished. The survey greets every
+// server anyway. If each founder also greeted all its successors, most pairs of servers would connect.
+func (p *process) awaitsSurvey() bool {
+	return p.cfg.Bootstrap > smallRing && p.local.Identity.Incarnation == 1 && !p.upgrade.Complete()
+}
+
 // checkUpgrade lets the first Redis commands run at the owner and in the current data format, if all servers support
 // that and respond promptly.
 func (p *process) checkUpgrade(ctx context.Context) {
@@ -73,11 +79,24 @@ func (r *upgradeRing) Greet(ctx context.Context, addrs []string) []node.Greeting
 	return r.p.member.Greet(ctx, addrs)
 }
 
-func (r *upgradeRing) Known() []string { return r.p.core.Known() }
+// Known names only the successors while the server awaits the survey. The tracker asks one of them each second for the
+// result, and any other server would need a new connection.
+func (r *upgradeRing) Known() (addrs []string) {
+	if !r.p.awaitsSurvey() {
+		return r.p.core.Known()
+	}
+	for _, n := range r.p.core.Nodes() {
+		view, _ := r.p.core.Neighbors(n.ID) // empty while the node is outside the ring
+		if i := slices.IndexFunc(view.Succs, func(s ring.Ref) bool { return s.Addr != n.Addr }); i >= 0 {
+			addrs = append(addrs, view.Succs[i].Addr)
+		}
+	}
+	return addrs
+}
 
 // Surveys chooses the owner of position 0 in a large ring.
 func (r *upgradeRing) Surveys() bool {
-	return len(r.Known()) <= smallRing || slices.ContainsFunc(r.p.core.Nodes(), func(n ring.Ref) bool {
+	return len(r.p.core.Known()) <= smallRing || slices.ContainsFunc(r.p.core.Nodes(), func(n ring.Ref) bool {
 		view, err := r.p.core.Neighbors(n.ID)
 		return err == nil && view.Arc().Contains(ring.ID{})
 	})

@@ -15,6 +15,9 @@ func (n *Node) FixFinger(ctx context.Context) time.Duration {
 	if pause := n.overlay.Backoff(); pause > 0 { // fingers only shorten lookups, and each may need new connections
 		return pause
 	}
+	if due := n.overlay.fingersDue.Load(); due != nil && n.overlay.Steady().Before(*due) {
+		return due.Sub(n.overlay.Steady())
+	}
 	interval := n.overlay.Config.FixFingersInterval
 	plain := n.overlay.Config.PlainMaintenance
 	pause := 10 * interval
@@ -48,6 +51,9 @@ func (n *Node) FixFinger(ctx context.Context) time.Duration {
 	}
 	return interval
 }
+
+// PostponeFingers makes the local nodes keep their fingers for the given time.
+func (o *Overlay) PostponeFingers(d time.Duration) { o.fingersDue.Store(new(o.Steady().Add(d))) }
 
 // findFinger returns the finger for the interval that begins at start.
 //
