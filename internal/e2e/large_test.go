@@ -2,9 +2,15 @@ package e2e
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
+	"maps"
+	"path"
+	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -20,6 +26,7 @@ var (
 	largeServers  = flag.Int("large.servers", 0, "run TestLargeRing with this many servers; it needs the whole machine")
 	largeIdle     = flag.Duration("large.idle", 5*time.Minute, "how long the ring of TestLargeRing must stay calm")
 	largeReplaced = flag.Int("large.replaced", 10, "servers that TestLargeRing kills and replaces")
+	largeLogs     = flag.String("large.logs", "", "an existing directory in which TestLargeRing keeps the servers' logs")
 )
 
 const (
@@ -45,20 +52,31 @@ func TestLargeRing(t *testing.T) {
 		t.Skip("needs -large.servers")
 	}
 	quickTier(t)
-	t.Run("one by one", func(t *testing.T) {
-		r := newLargeRing(t)
-		r.form(largeSeeds)
-		r.importKeys()
-	})
 	t.Run("all at once", func(t *testing.T) {
 		r := newLargeRing(t)
 		r.form(len(r.servers))
-		r.importKeys()
-		r.burst()
-		time.Sleep(calmWithin)
-		r.wantCalm()
-		r.replaceServers()
+		r.phase("import", r.importKeys)
+		r.phase("settling", func() { r.awaitSettled(formWithin) })
+		r.phase("burst", r.burst)
+		r.phase("recovery", func() { time.Sleep(calmWithin) })
+		r.phase("calm", r.wantCalm)
+		r.phase("replacement", r.replaceServers)
 	})
+	t.Run("one by one", func(t *testing.T) {
+		r := newLargeRing(t)
+		r.form(largeSeeds)
+		r.phase("import", r.importKeys)
+	})
+}
+
+// phase runs a part of the test, and logs its time and the counters at its end. A run is expensive, so a phase that fails
+// does not end the test.
+func (r *largeRing) phase(name string, run func()) {
+	began := time.Now()
+	run()
+	r.t.Logf("%s: from %s, for %v", name, began.Format(time.TimeOnly), time.Since(began).Round(100*time.Millisecond))
+	sums, silent := r.sum(loadMetrics)
+	r.t.Logf("%s: %v; %d servers did not respond", name, sums, silent)
 }
 
 func newLargeRing(t *testing.T) *largeRing {
@@ -66,6 +84,9 @@ func newLargeRing(t *testing.T) *largeRing {
 	var seeds []string
 	for i := range all {
 		all[i] = newChordd(t, fmt.Sprint("server-", i))
+		if *largeLogs != "" {
+			all[i].log = filepath.Join(*largeLogs, path.Base(t.Name())+"-"+all[i].name+".log")
+		}
 		if i < largeSeeds {
 			seeds = append(seeds, all[i].listen)
 		}
@@ -77,7 +98,7 @@ func newLargeRing(t *testing.T) *largeRing {
 	return &largeRing{t: t, servers: all[:*largeServers], spares: all[*largeServers:], secret: all[0].args[1]}
 }
 
-// form starts the founders together, and then the other servers in turn. It returns when the ring has settled.
+// form starts the founders together, and then the other servers in turn. It returns as soon as all are ready.
 func (r *largeRing) form(founders int) {
 	began := time.Now()
 	for _, d := range r.servers[:founders] {
@@ -87,48 +108,81 @@ func (r *largeRing) form(founders int) {
 		if i >= founders {
 			d.start()
 		}
-		r.awaitReady(d, began.Add(formWithin))
-	}
-	r.t.Logf("%d servers are ready after %v", len(r.servers), time.Since(began).Round(time.Second))
-	for err := r.settled(); err != nil; err = r.settled() {
-		if time.Since(began) > formWithin {
-			r.t.Fatalf("the ring has not settled within %v: %v", formWithin, err)
+		if err := awaitReady(d, began.Add(2*formWithin)); err != nil {
+			r.t.Fatal(err)
 		}
-		time.Sleep(time.Second)
+		if i%10 == 0 || i == len(r.servers)-1 {
+			r.t.Logf("%s is ready after %v", d.name, time.Since(began).Round(time.Second))
+		}
 	}
-	r.t.Logf("the ring has settled after %v", time.Since(began).Round(time.Second))
+	if took := time.Since(began); took > formWithin {
+		r.t.Errorf("the ring has formed in %v, want at most %v", took.Round(time.Second), formWithin)
+	}
 }
 
-// settled returns nil if all replicas are in sync.
-func (r *largeRing) settled() error {
+// awaitSettled reports whether each server finds its replicas in sync within the given time.
+func (r *largeRing) awaitSettled(within time.Duration) bool {
+	deadline := time.Now().Add(within)
 	for _, d := range r.servers {
-		if _, err := d.get("/readyz?settled"); err != nil {
-			return err
+		for _, err := d.get("/readyz?settled"); err != nil; _, err = d.get("/readyz?settled") {
+			if time.Now().After(deadline) {
+				r.t.Errorf("the ring has not settled within %v: %v", within, err)
+				return false
+			}
+			time.Sleep(200 * time.Millisecond)
 		}
+	}
+	return true
+}
+
+func awaitReady(d *chordd, deadline time.Time) error {
+	for err := d.ready(); err != nil; err = d.ready() {
+		if !d.running() || time.Now().After(deadline) {
+			return fmt.Errorf("not ready in time: %w", err)
+		}
+		time.Sleep(100 * time.Millisecond)
 	}
 	return nil
 }
 
-func (r *largeRing) awaitReady(d *chordd, deadline time.Time) {
-	for err := d.ready(); err != nil; err = d.ready() {
-		if !d.running() || time.Now().After(deadline) {
-			r.t.Fatalf("not ready in time: %v", err)
-		}
-		time.Sleep(100 * time.Millisecond)
-	}
-}
-
 // importKeys runs one chord mput with its default timeouts.
 func (r *largeRing) importKeys() {
-	args := []string{"--server", r.servers[0].listen, "--context", r.secret, "mput"}
+	args := []string{"--server", r.servers[0].listen, "--context", r.secret, "-o", "json", "mput"}
 	for i := range keysPerServer * len(r.servers) {
 		args = append(args, fmt.Sprintf("key:%d=%0100d", i, i))
 	}
-	began := time.Now()
-	if out := chord(r.t, args...); out.code != 0 {
-		r.t.Errorf("chord mput: exit code %d\n%s", out.code, out.stderr[max(len(out.stderr)-1000, 0):])
+	out, err := tryChord(r.t.Context(), nil, args...)
+	if err != nil {
+		r.t.Errorf("chord mput: %v", errors.Unwrap(err)) // the whole text has all arguments
+		return
 	}
-	r.t.Logf("chord mput took %v", time.Since(began).Round(100*time.Millisecond))
+	failures := errorKinds{}
+	for line := range strings.Lines(out.stdout) {
+		var key struct{ Error *struct{ Message string } }
+		if err := json.Unmarshal([]byte(line), &key); err != nil {
+			failures.add(err.Error())
+		} else if key.Error != nil {
+			failures.add(key.Error.Message)
+		}
+	}
+	if out.code != 0 {
+		r.t.Errorf("chord mput: exit code %d\n%s%v", out.code, out.stderr, failures)
+	}
+}
+
+// errorKinds counts error messages, without their keys, addresses and numbers.
+type errorKinds map[string]int
+
+var errorDetails = regexp.MustCompile(`"[^"]*"| \(.*\)$|[0-9a-f]*\d[\w.:]*`)
+
+func (k errorKinds) add(message string) { k[errorDetails.ReplaceAllString(message, "#")]++ }
+
+func (k errorKinds) String() string {
+	var b strings.Builder
+	for _, kind := range slices.Sorted(maps.Keys(k)) {
+		fmt.Fprintf(&b, "\n%6d %s", k[kind], kind)
+	}
+	return b.String()
 }
 
 func (r *largeRing) client() *rpc.Client {
@@ -169,7 +223,8 @@ func (r *largeRing) burst() {
 	}
 	capacity := float64(done.Swap(0)) / (burstFor / 2).Seconds()
 	if capacity == 0 {
-		r.t.Fatal("the ring has completed no write")
+		r.t.Error("the ring has completed no write")
+		return
 	}
 	started := 0
 	for began := time.Now(); time.Since(began) < burstFor; time.Sleep(10 * time.Millisecond) {
@@ -183,31 +238,36 @@ func (r *largeRing) burst() {
 }
 
 // unrestMetrics matches the counters of elections, of suspected peers, and of deaths that gossip has reported.
-var unrestMetrics = regexp.MustCompile(`(?m)^(chord_claim_seconds_count|chord_peer_failures_total|chord_gossip_events_total\{event="dead")\S* (\S+)$`)
+const unrestMetrics = `chord_claim_seconds_count|chord_peer_failures_total|chord_gossip_events_total\{event="dead"`
 
-// unrest returns the sums of unrestMetrics over all servers.
-func (r *largeRing) unrest() map[string]float64 {
-	sums := map[string]float64{}
+// loadMetrics adds the servers' connections, RPCs and CPU time.
+const loadMetrics = unrestMetrics + `|chord_rpc_connections|chord_rpc_requests_total|process_cpu_seconds_total`
+
+// sum adds up the metrics whose names match a pattern, over all servers.
+func (r *largeRing) sum(names string) (sums map[string]float64, silent int) {
+	metrics := regexp.MustCompile(`(?m)^(` + names + `)\S* (\S+)$`)
+	sums = map[string]float64{}
 	for _, d := range r.servers {
 		page, err := d.get("/metrics")
 		if err != nil {
-			r.t.Fatal(err)
+			silent++
 		}
-		for _, match := range unrestMetrics.FindAllStringSubmatch(page, -1) {
+		for _, match := range metrics.FindAllStringSubmatch(page, -1) {
 			value, _ := strconv.ParseFloat(match[2], 64)
 			sums[match[1]] += value
 		}
 	}
-	if len(sums) == 0 {
-		r.t.Fatal("the servers export none of the metrics")
-	}
-	return sums
+	return sums, silent
 }
 
 func (r *largeRing) wantCalm() {
-	before := r.unrest()
+	before, silentBefore := r.sum(unrestMetrics)
 	time.Sleep(*largeIdle)
-	for name, now := range r.unrest() {
+	after, silentAfter := r.sum(unrestMetrics)
+	if len(after) == 0 || silentBefore+silentAfter > 0 {
+		r.t.Errorf("got %d of the metrics; %d and then %d servers did not respond", len(after), silentBefore, silentAfter)
+	}
+	for name, now := range after {
 		if now != before[name] {
 			r.t.Errorf("in %v without load, %s has grown by %v", *largeIdle, name, now-before[name])
 		}
@@ -220,12 +280,15 @@ func (r *largeRing) replaceServers() {
 	ctx, stop := context.WithCancel(r.t.Context())
 	defer stop()
 	var acknowledged [][]byte
+	failures := errorKinds{}
 	var writer sync.WaitGroup
 	writer.Go(func() {
 		for i := 0; ctx.Err() == nil; i++ {
 			key := fmt.Append(nil, "kept:", i)
 			if _, err := c.Put(ctx, key, key, node.LevelQuorum); err == nil {
 				acknowledged = append(acknowledged, key)
+			} else if ctx.Err() == nil {
+				failures.add(err.Error())
 			}
 			time.Sleep(100 * time.Millisecond)
 		}
@@ -234,9 +297,17 @@ func (r *largeRing) replaceServers() {
 		r.servers[largeSeeds+i].kill()
 		r.servers[largeSeeds+i] = spare
 		spare.start()
-		r.awaitReady(spare, time.Now().Add(formWithin))
+		began := time.Now()
+		if err := awaitReady(spare, began.Add(formWithin)); err != nil {
+			r.t.Error(err)
+			break
+		}
+		ready := time.Since(began).Round(time.Second)
 		// Until the replicas are in sync, the next death could cost a key range its quorum.
-		eventually(r.t, time.Minute, "in sync", r.settled)
+		if settled := r.awaitSettled(patience(time.Minute)); !settled {
+			break
+		}
+		r.t.Logf("%s is ready after %v, and in sync after %v", spare.name, ready, time.Since(began).Round(time.Second))
 	}
 	stop()
 	writer.Wait()
@@ -245,8 +316,9 @@ func (r *largeRing) replaceServers() {
 	}
 	for _, key := range acknowledged {
 		if got, err := c.Get(r.t.Context(), key, node.LevelQuorum); err != nil || string(got.Value) != string(key) {
-			r.t.Fatalf("%s: got %q, %v", key, got.Value, err)
+			r.t.Errorf("%s: got %q, %v", key, got.Value, err)
+			break
 		}
 	}
-	r.t.Logf("all %d acknowledged writes have survived", len(acknowledged))
+	r.t.Logf("%d writes were acknowledged; the others have failed with:%v", len(acknowledged), failures)
 }
