@@ -79,9 +79,6 @@ func compare(t *testing.T, settings func() host.Config, rest time.Duration, size
 		memnet.Run(t, fmt.Sprint(size), func(t *testing.T) {
 			r := measureRing(t, size, settings, rest)
 			reports[size] = r
-			if cfg := settings(); cfg.PeerToPeer || cfg.Gossip == host.Off {
-				return // the limits apply to servers that can rely on gossip
-			}
 			if r.afterCommands != nil {
 				atMost(t, "connections after the commands", r.afterCommands.connections.mean, 1.25*r.idle.connections.mean)
 			}
