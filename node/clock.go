@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/contract"
+	"github.com/chordkv/chord/node/internal/hlc"
 	"github.com/chordkv/chord/node/kv"
 )
 
@@ -79,23 +80,35 @@ func (i internals) AssumeSleep() (jumped bool) {
 	return jumped
 }
 
-// SettleClock takes the place of Timekeeper.Compare on a peer. It reports false, and changes nothing, if no other peer has
-// responded, unless this one is a ring by itself.
+// SettleClock takes the place of Timekeeper.Compare on a peer. It changes nothing if no other peer has responded, unless
+// this one is a ring by itself. It reports false if the time still needs to be compared with another peer's.
 func (i internals) SettleClock(greetings []Greeting) bool {
 	p := i.p
-	var machines, members []time.Duration
+	var others hlc.Others
 	for _, g := range greetings {
 		if g.Err != nil || g.Process.Process == p.env.Identity.Process {
 			continue
 		}
-		machines = append(machines, contract.ClockOffset(g.Ahead, g.Took, p.env.Config.MaxClockAhead))
+		others.Machines = append(others.Machines, contract.ClockOffset(g.Ahead, g.Took, p.env.Config.MaxClockAhead))
 		if g.Member && g.SettlesTime && !g.RingTime.IsZero() {
-			members = append(members, g.Ahead+g.RingTime.Sub(g.Clock)) // too low, so that errors do not add up
+			others.Members = append(others.Members, g.Ahead+g.RingTime.Sub(g.Clock)) // too low, so that errors do not add up
+		}
+		if !g.MajorityTime.IsZero() {
+			others.Majorities = append(others.Majorities, g.Ahead+g.MajorityTime.Sub(g.Clock))
 		}
 	}
-	if p.replica == nil || len(machines) == 0 && !(p.Ready() && p.Alone()) {
+	if p.replica == nil || len(others.Machines) == 0 && !(p.Ready() && p.Alone()) {
 		return false
 	}
-	p.replica.Clock.Settle(machines, members, p.replica.TimeUsed)
-	return true
+	others.Away = len(others.Machines) == 0 && p.owner.ExpectsPeers()
+	p.replica.Clock.Settle(others, p.replica.TimeUsed)
+	return !p.replica.Clock.Unchecked()
+}
+
+// MajorityTime returns the value for Hello.MajorityTime.
+func (i internals) MajorityTime() time.Time {
+	if i.p.replica == nil {
+		return time.Time{}
+	}
+	return i.p.replica.Clock.MajorityTime()
 }

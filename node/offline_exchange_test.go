@@ -286,6 +286,32 @@ func (c *cluster) remember(p *process) {
 	around.joiner.Remember()
 }
 
+// Two of five peers leave, and nobody hears their announcements. A third is dropped meanwhile. When it meets one of the last
+// two replicas, both still have the departed peers as neighbors, but must see that they are the larger side.
+func TestRosterTellsOfDepartures(t *testing.T) {
+	inSmallRing(t, 5, workingOffline(5), func(c *cluster, procs []*process, keys [][]byte) {
+		for _, p := range procs {
+			c.remember(p)
+		}
+		time.Sleep(2 * giveUpTime)
+		leave := func(p *process) {
+			if err := p.Withdraw(c.t.Context()); err != nil {
+				c.t.Fatal(err)
+			}
+			c.silence(p)
+		}
+		leave(procs[4])
+		c.setLinks(procs[2:3], procs[:4], errLinkDown)
+		time.Sleep(3 * time.Second)
+		leave(procs[3])
+		c.wantSetSize(procs[0], 2)
+		c.silence(procs[1])
+		c.setLinks(procs[2:3], procs[:3], nil)
+		time.Sleep(3 * silentTime)
+		c.wantAll(keys)
+	})
+}
+
 // A set of two continues with one replica if that reaches two of the three peers, whatever other addresses it remembers.
 func TestMajorityCountsPeers(t *testing.T) {
 	for name, change := range map[string]func(c *cluster, procs []*process){

@@ -29,6 +29,7 @@ func (c *cluster) settleClock(p *process) {
 	for _, o := range all {
 		if o != p && c.reaches(p.addr, o.addr) {
 			h := node.Hello{Process: o.id, Member: o.Ready(), Clock: o.clock.Now().Round(0), RingTime: o.RingTime().Agreed.Round(0), SettlesTime: true}
+			h.MajorityTime = o.Internal(contract.InModule{}).MajorityTime().Round(0)
 			greetings = append(greetings, node.Greeting{Hello: h, Ahead: h.Clock.Sub(p.time.Now().Round(0))})
 		}
 	}
@@ -258,23 +259,135 @@ func TestClockThatWasSetBackRefusesTTLs(t *testing.T) {
 	})
 }
 
-// The peer was down for longer than its clock is slow, so it cannot notice that.
-func TestExpiredOfflineWriteKeepsTheOldValue(t *testing.T) {
-	inTimedSplit(t, 3, func(s *split) {
-		s.must(plainPut("expired", "old"))
-		s.must(plainPut("live", "old"))
-		s.kill(s.procs[0])
-		time.Sleep(2 * time.Minute)
-		s.setLinks(s.procs[:1], s.procs[1:], errLinkDown)
-		s.noError(s.boot(0, -2*time.Minute, -2*time.Minute).Create())
-		time.Sleep(2 * giveUpTime)
-		s.must(withTTL(plainPut("expired", "offline"), time.Minute))
-		s.must(withTTL(plainPut("live", "offline"), time.Hour))
-		s.reconnect()
-		s.wantReplayed("expired=old")
-		s.want("expired", "", false)
-		s.want("live", "offline", false)
+// The peer was down for longer than its clock is slow, so it cannot notice that before it meets another.
+func TestSlowClockShortensNoTTL(t *testing.T) {
+	const slow = 90 * time.Second
+	for _, meeting := range []string{"ring", "ring after a restart", "one peer, and then NTP"} {
+		inTimedSplit(t, 3, func(s *split) {
+			s.must(plainPut("brief", "old"))
+			s.kill(s.procs[0])
+			time.Sleep(slow)
+			s.setLinks(s.procs[:1], s.procs[1:], errLinkDown)
+			s.noError(s.boot(0, -slow, 0).Create())
+			time.Sleep(2 * giveUpTime)
+			ends := time.Now().Add(slow).UnixMilli()
+			s.must(withTTL(plainPut("brief", "offline"), slow))
+			s.must(withTTL(plainPut("expired", "offline"), time.Second))
+			dated := plainPut("dated", "offline")
+			dated.Expires = ends
+			s.must(dated)
+			time.Sleep(2 * time.Second)
+			switch meeting {
+			case "ring after a restart":
+				s.bootAlone(-slow, 0)
+			case "one peer, and then NTP":
+				now := time.Now()
+				hello := node.Hello{Process: s.procs[1].id, Member: true, Clock: now, RingTime: now, MajorityTime: now, SettlesTime: true}
+				s.procs[0].Internal(contract.InModule{}).SettleClock([]node.Greeting{{Hello: hello, Ahead: slow}})
+				s.want("brief", "offline", true)
+				s.runFor(time.Second)
+				s.procs[0].ahead.Store(0)
+			}
+			s.reconnect()
+			s.wantReplayed()
+			s.want("expired", "", false)
+			for _, key := range []string{"brief", "dated"} {
+				if r := s.do(s.procs[1], plainGet(key)); !r.Found || r.Expires < ends-10 || r.Expires > ends+10 {
+					t.Errorf("meeting %s: %s is found: %v, and expires %d ms early", meeting, key, r.Found, ends-r.Expires)
+				}
+			}
+		})
+	}
+}
+
+// wantLeft checks through a peer that a key has between least and most to live.
+func (s *split) wantLeft(p *process, key string, least, most time.Duration) {
+	s.t.Helper()
+	if r := s.do(p, plainGet(key)); !r.Found || r.Left < least || r.Left > most {
+		s.t.Errorf("%s is found: %v, and has %v left, want %v to %v", key, r.Found, r.Left, least, most)
+	}
+}
+
+// rejoin restarts a peer with a clock that is ahead, and lets it join through the first one.
+func (s *split) rejoin(i int, ahead time.Duration) {
+	s.noError(s.boot(i, ahead, 0).Join(s.t.Context(), []string{s.procs[0].addr}))
+	time.Sleep(giveUpTime)
+}
+
+// handOffAll leaves the first peer with all keys.
+func (s *split) handOffAll() {
+	for _, p := range s.procs {
+		s.remember(p)
+	}
+	time.Sleep(giveUpTime)
+	for _, p := range s.procs[1:] {
+		s.noError(p.Leave(s.t.Context()))
+		s.kill(p)
+	}
+}
+
+// The last peer moves the ring's time ahead for good, but not the time by which keys expire.
+func TestLoneFastClockExpiresNothing(t *testing.T) {
+	const fast = 2 * time.Hour
+	for _, restarts := range []bool{true, false} {
+		inTimedSplit(t, 3, func(s *split) {
+			s.must(withTTL(plainPut("brief", "x"), time.Hour))
+			s.must(withTTL(plainPut("long", "x"), 3*time.Hour))
+			s.handOffAll()
+			if restarts {
+				s.kill(s.procs[0])
+				s.noError(s.boot(0, fast, 0).Create())
+				s.remember(s.procs[0])
+			} else {
+				s.procs[0].ahead.Store(int64(fast))
+			}
+			time.Sleep(giveUpTime)
+			s.want("brief", "", false) // The peer may have been asleep.
+			alone := s.must(plainPut("alone", "x")).Version
+			for i := 1; i <= 2; i++ { // a tie, and then a majority
+				s.rejoin(i, 0)
+				s.wantLeft(s.procs[i], "brief", 58*time.Minute, time.Hour)
+				s.wantLeft(s.procs[i], "long", 178*time.Minute, 3*time.Hour)
+			}
+			if after := s.must(plainPut("alone", "y")).Version; !after.Newer(alone) {
+				t.Errorf("version %v follows %v", after, alone)
+			}
+			for i := range 10 { // New TTLs have their length on every owner.
+				s.must(withTTL(plainPut(fmt.Sprint("key", i), "x"), 5*time.Second))
+				s.wantLeft(s.procs[i%3], fmt.Sprint("key", i), 4*time.Second, 5100*time.Millisecond)
+			}
+			time.Sleep(6 * time.Second)
+			for i := range 10 {
+				s.want(fmt.Sprint("key", i), "", false)
+			}
+		})
+	}
+}
+
+// Either clock of a tie may turn out to be right.
+func TestTieShortensNoTTL(t *testing.T) {
+	inTimedSplit(t, 2, func(s *split) {
+		const slow = time.Minute
+		s.restartAll(slow, 0, -slow)
+		s.must(withTTL(plainPut("key", "x"), slow))
+		s.procs[1].ahead.Store(0)
+		time.Sleep(giveUpTime)
+		s.wantLeft(s.procs[0], "key", slow-giveUpTime-time.Second, slow)
 	})
+}
+
+// A peer that returns with a wrong clock learns the time on which both clocks had agreed.
+func TestTieKeepsTheTimeOfTheMajority(t *testing.T) {
+	for _, ahead := range []time.Duration{time.Hour, -time.Hour} {
+		inTimedSplit(t, 2, func(s *split) {
+			s.handOffAll()
+			s.rejoin(1, ahead)
+			for i := range 10 {
+				s.must(withTTL(plainPut(fmt.Sprint("key", i), "x"), time.Minute))
+				s.wantLeft(s.procs[1], fmt.Sprint("key", i), 59*time.Second, 61*time.Second)
+			}
+		})
+	}
 }
 
 // An earlier release has saved a bound two hours ahead, for an offline write.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/node"
 )
 
@@ -98,6 +99,7 @@ func (h *Host) hello() *node.Hello {
 	}
 	if h.w.options.keepsTime {
 		a.SettlesTime, a.RingTime = true, p.RingTime().Agreed
+		a.MajorityTime = p.Internal(contract.InModule{}).MajorityTime()
 	}
 	if t := h.traits; a.Member || t != nil && t.wasPart {
 		a.Cluster = h.w.cluster

@@ -20,6 +20,8 @@ type OwnerTag interface {
 	// NextVersion returns a version for a key that is newer than any before. The batch must write the key, and that write
 	// gets the version from the last call. A reply can thus contain the version of its own write.
 	NextVersion(key []byte) (kv.Version, error)
+	// Expiry returns the kv.Record.Expires that the owner would give to a write with that version.
+	Expiry(op *kv.Op, version kv.Version) int64
 	// Yield lets the owner's other tags continue. The Runner calls it before it waits for anything but the tag.
 	Yield()
 	// ReadAhead announces n keys that the Runner will probably get. A key may be nil.

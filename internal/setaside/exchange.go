@@ -117,7 +117,7 @@ func (o *Offline) lendRecords(keys [][]byte) (a forced.BorrowResponse) {
 		record.Receipts = ""
 		switch {
 		case err != nil, record.Version.IsZero(), !o.exchanges(&record):
-		case keyspace.KindOf(key) != keyspace.Block && o.confirm(record.Version) != nil:
+		case keyspace.KindOf(key) != keyspace.Block && o.confirm(&record) != nil:
 			a.Withheld = true
 		default:
 			a.Records = append(a.Records, record)
@@ -303,7 +303,7 @@ func (b *borrowing) adopt(records []node.Record) error {
 	var winners []node.Record
 	var expected []node.Version
 	for _, r := range records {
-		if b.confirm(r.Version) != nil { // The two peers have yet to agree on the time.
+		if b.confirm(&r) != nil { // The two peers have yet to agree on the time.
 			b.postponed++
 			continue
 		}

@@ -70,6 +70,10 @@ const (
 	futureKept
 	// futureShared: an offline write leaves its author before the ring's time has reached its version.
 	futureShared
+	// expiryUncorrected: the TTL of an offline write keeps counting from a wrong clock.
+	expiryUncorrected
+	// correctionUnsaved: the corrected expiry is not stored.
+	correctionUnsaved
 	// exchangeNever: peers without a quorum do not copy each other's records.
 	exchangeNever
 	// exchangeLoserDropped: another peer's record replaces a waiting write that it has not seen.

@@ -15,7 +15,7 @@ var mutantNames = []string{
 	"offline-unreplayed", "offline-unread", "offline-bypassed", "offline-dropped-early", "offline-unrelated",
 	"offline-conditional", "offline-retried", "manifest-first", "offline-loser-dropped", "upload-divided",
 	"overwritten-blocks-kept", "answer-forgotten", "waiting-unlisted", "replaced-dropped",
-	"future-kept", "future-shared",
+	"future-kept", "future-shared", "expiry-uncorrected", "correction-unsaved",
 	"exchange-never", "exchange-loser-dropped", "borrowed-kept", "stale-copy-kept", "borrowed-replayed",
 	"owed-dropped", "manifest-unbacked",
 }

@@ -60,6 +60,7 @@ func NewOffline(r *Replayer, p Peer) *Offline {
 	o := &Offline{Peer: p, replayer: r, writes: &r.archive.offline}
 	if entries, _ := o.writes.dated(0); len(entries) > 0 { // The replay reports a store that cannot be read.
 		o.dates.written.Store(entries[len(entries)-1].Version.Time)
+		o.dates.uncorrected.Store(slices.ContainsFunc(entries, func(e node.Entry) bool { return e.Expires != 0 }))
 	}
 	return o
 }

@@ -104,7 +104,7 @@ func recordAfter(at ring.ID, op *node.Op, r *node.Result) (record node.Record, w
 		record.Tombstone, whole = true, true
 	case node.OpPut, node.OpManifest:
 		record.Value, record.Manifest = op.Value, op.Kind == node.OpManifest
-		record.Flags, record.Form, record.Expires = op.Flags, op.Form, op.Expiry(r.Version)
+		record.Flags, record.Form, record.Expires = op.Flags, op.Form, r.Expires
 		whole = !op.KeepsExpiry()
 	}
 	return record, whole && record.Form == node.Plain && keyspace.KindOf(op.Key) == keyspace.User

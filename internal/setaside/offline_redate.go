@@ -22,19 +22,24 @@ import (
 // No record leaves or enters the store before the replica's clock has durably passed its version (mutant futureShared).
 // That clock does not go back, so a version that another peer has seen never lies in the future again, and all copies of a
 // write keep one version.
+//
+// The same holds for a TTL that counts from such a clock, whether that is fast or slow. Its author corrects the expiry once,
+// before the write leaves (mutant expiryUncorrected).
 
 // futureFrom is how far a version must be ahead to be changed. Nearer ones merely wait.
 const futureFrom = uint64(250*time.Millisecond/time.Millisecond) << 16
 
-// absoluteExpiry is the bit of kv.Outcome.Number that marks an offline write with node.Op.Expires, which keeps that time.
-// The lower bits hold a Version.Time; see historyAfter.
-const absoluteExpiry = 1 << 62
+// unconfirmedTTL is the bit of kv.Outcome.Number that stands for forced.Stamp.Unconfirmed. The lower bits hold a
+// Version.Time; see historyAfter.
+const unconfirmedTTL = 1 << 62
 
 // dates holds values of Version.Time. Blocks have no part in them, because the ring gives them new versions.
 type dates struct {
 	written   atomic.Uint64 // of the newest write that may still wait
 	confirmed atomic.Uint64 // the replica's clock has passed this time
 	moving    atomic.Uint64 // while redate runs, the time after which it may change a version; otherwise 0
+
+	uncorrected atomic.Bool // a stored write may have an unconfirmedTTL
 }
 
 func raise(to *atomic.Uint64, t uint64) {
@@ -43,11 +48,12 @@ func raise(to *atomic.Uint64, t uint64) {
 	}
 }
 
-// confirm returns an error unless the ring's time is known to have reached a version.
-func (o *Offline) confirm(v node.Version) error {
+// confirm returns an error unless the ring's time is known to have reached a record's version, and its expiry is final.
+func (o *Offline) confirm(r *node.Record) error {
 	if futureShared.on() {
 		return nil
 	}
+	v := r.Version
 	if v.Time > o.dates.confirmed.Load() {
 		present, err := o.Copy.Present(v)
 		if err != nil {
@@ -55,13 +61,13 @@ func (o *Offline) confirm(v node.Version) error {
 		}
 		raise(&o.dates.confirmed, present.Time)
 	}
-	if after := o.dates.moving.Load(); after != 0 && v.Time > after {
+	if after := o.dates.moving.Load(); after != 0 && v.Time > after || hasUnconfirmedTTL(r) {
 		return errRedating
 	}
 	return nil
 }
 
-var errRedating = fmt.Errorf("%w: the peer is moving its offline writes from the future to the present", node.ErrClockSkew)
+var errRedating = fmt.Errorf("%w: the peer is correcting the times of its offline writes", node.ErrClockSkew)
 
 // dated returns the keys and versions in a store that are newer than a Version.Time, from old to new.
 func (s *lazyStore) dated(after uint64) (entries []node.Entry, err error) {
@@ -96,14 +102,68 @@ func (o *Offline) Shared(bound, origin uint64) (newest uint64) {
 	return newest
 }
 
-// redateInTime runs redate until ctx ends.
+// redateInTime runs saveExpiries and redate until ctx ends.
 func (o *Offline) redateInTime(ctx context.Context) {
 	for o.replayer.server.Runtime.Sleep(ctx, poll/4) == nil {
-		if err := o.redate(); err != nil {
+		if err := cmp.Or(o.saveExpiries(), o.redate()); err != nil {
 			o.Report(Report{Err: err})
 			_ = o.replayer.server.Runtime.Sleep(ctx, maxPause) // The loop's condition sees the end of ctx.
 		}
 	}
+}
+
+func hasUnconfirmedTTL(r *node.Record) bool {
+	n := r.History.Len()
+	return r.Expires != 0 && n > 0 && forced.IsOffline(r.Version) && r.History.At(n-1).Number&unconfirmedTTL != 0
+}
+
+// correctExpiry makes the expiry of a write final, if the ring's time is known. It reports whether it has changed r.
+func (o *Offline) correctExpiry(r *node.Record) bool {
+	if !hasUnconfirmedTTL(r) {
+		return false
+	}
+	millis, known := o.Copy.Correction(r.Version)
+	if !known {
+		return false
+	}
+	if !expiryUncorrected.on() {
+		r.Expires += millis
+	}
+	r.History = rewrite(r.History, func(write *kv.Outcome) {
+		if write.Version == r.Version {
+			write.Number &^= unconfirmedTTL
+		}
+	})
+	return true
+}
+
+// saveExpiries stores the results of correctExpiry, which depend on a clock that may soon be set (mutant correctionUnsaved).
+func (o *Offline) saveExpiries() error {
+	if _, known := o.Copy.Correction(node.Version{}); !known || correctionUnsaved.on() || !o.dates.uncorrected.Swap(false) {
+		return nil
+	}
+	again := false
+	err := o.writes.scan(ring.FullArc(), func(entries []entry) error {
+		var records []node.Record
+		var versions []node.Version
+		for _, e := range entries {
+			if o.correctExpiry(&e.Record) {
+				records, versions = append(records, e.Record), append(versions, e.Version)
+			}
+			again = again || hasUnconfirmedTTL(&e.Record)
+		}
+		if len(records) == 0 {
+			return nil
+		}
+		return o.writes.use(false, func(store node.Store) error {
+			_, err := store.Replace(records, versions)
+			return err
+		})
+	})
+	if again || err != nil {
+		o.dates.uncorrected.Store(true)
+	}
+	return err
 }
 
 // redate moves this peer's writes that lie in the future to the present, in their order. It does nothing while the ring's
@@ -166,25 +226,33 @@ func wrote(origin uint64, r *node.Record) bool {
 	return (r.Version.Origin == origin || forced.OfflineOrigin(r.Version.Origin) == origin) && n > 0 && r.History.At(n-1).Version == r.Version
 }
 
-// moveBack gives the present time to a record, and to the writes in its History that are later than limit. Its TTL keeps
-// its length. The result is the record's new version.
+// moveBack gives the present time to a record, and to the writes in its History that are later than limit. The result is
+// the record's new version.
 func (o *Offline) moveBack(r *node.Record, limit uint64) (present node.Version, err error) {
-	var history node.History
-	for i := range r.History.Len() {
-		write := r.History.At(i)
-		if write.Version.Time > limit {
-			if present, err = o.Copy.Present(present); err != nil {
-				return present, err
-			}
+	history := rewrite(r.History, func(write *kv.Outcome) {
+		if write.Version.Time > limit && err == nil {
+			present, err = o.Copy.Present(present)
 			write.Version = present
 		}
-		if history = history.With(write); i == 0 {
-			history = kv.HistoryOf(write)
-		}
+	})
+	if err != nil {
+		return present, err
 	}
-	if r.Expires != 0 && history.At(history.Len()-1).Number&absoluteExpiry == 0 {
+	if r.Expires != 0 && !forced.IsOffline(r.Version) { // An earlier release sets no unconfirmedTTL.
 		r.Expires = max(1, r.Expires-(r.Version.Millis()-present.Millis()))
 	}
 	r.Version, r.History = present, history
 	return present, nil
+}
+
+// rewrite returns a History whose writes edit has changed, from old to new.
+func rewrite(old node.History, edit func(*kv.Outcome)) (history node.History) {
+	for i := range old.Len() {
+		write := old.At(i)
+		edit(&write)
+		if history = history.With(write); i == 0 {
+			history = kv.HistoryOf(write)
+		}
+	}
+	return history
 }

@@ -85,6 +85,9 @@ func (o *Offline) visit(p *pass, arc ring.Arc, matches func(*entry) bool, replay
 		if len(entries) == 0 || offlineUnreplayed.on() {
 			return nil
 		}
+		for i := range entries {
+			o.correctExpiry(&entries[i].Record)
+		}
 		return cmp.Or(replay(entries), p.ctx.Err())
 	})
 }

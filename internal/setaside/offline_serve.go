@@ -69,6 +69,7 @@ func (o *Offline) stored(at ring.ID, key []byte) (record node.Record, err error)
 		record, _, err = store.GetAt(at, key)
 		return err
 	})
+	o.correctExpiry(&record)
 	return record, err
 }
 
@@ -115,7 +116,7 @@ func (o *Offline) get(at ring.ID, op *node.Op) (r node.Result, err error) {
 	}
 	record.Place, record.Key = at, op.Key
 	visible := o.Copy.Visible(o.shown(record, own))
-	r.Show(o.replayer.server.Runtime.Now(), &visible, op.Bare)
+	r.Show(o.Copy.Now(), &visible, op.Bare)
 	return r, err
 }
 
@@ -143,13 +144,13 @@ func (o *Offline) write(ctx context.Context, at ring.ID, op *node.Op) (node.Resu
 		if err := op.CheckCondition(&visible); err != nil && !deletesIfPresent(op) {
 			return node.Result{}, err
 		}
-		version, err := o.Copy.NextVersion(ctx, latest.Version, o.dates.written.Load(), op)
+		stamp, err := o.Copy.NextVersion(ctx, latest.Version, o.dates.written.Load(), op)
 		if err != nil {
 			return node.Result{}, err
 		}
 		next := node.Record{
-			Place: at, Key: bytes.Clone(op.Key), Version: version, Request: op.Request, Tombstone: op.Kind == node.OpDelete,
-			Manifest: op.Kind == node.OpManifest, Flags: op.Flags, Form: op.Form, Expires: op.Expiry(version),
+			Place: at, Key: bytes.Clone(op.Key), Version: stamp.Version, Request: op.Request, Tombstone: op.Kind == node.OpDelete,
+			Manifest: op.Kind == node.OpManifest, Flags: op.Flags, Form: op.Form, Expires: stamp.Expires,
 		}
 		if !next.Tombstone {
 			next.Value = bytes.Clone(op.Value)
@@ -159,9 +160,9 @@ func (o *Offline) write(ctx context.Context, at ring.ID, op *node.Op) (node.Resu
 		}
 		existed := visible.Exists() || uncopied // A key outside the copy must not be reported as missing.
 		waits := seen.Version == own.Version && !isBorrowed(&own)
-		outcome := kv.Outcome{Request: op.Request, Version: version, Existed: existed}
-		if op.Expires != 0 {
-			outcome.Number = absoluteExpiry
+		outcome := kv.Outcome{Request: op.Request, Version: stamp.Version, Existed: existed}
+		if stamp.Unconfirmed {
+			outcome.Number = unconfirmedTTL
 		}
 		next.History = historyAfter(&seen, waits, outcome)
 		// The client has seen the ring's newer value instead of the peer's last write (mutant offlineLoserDropped). If that
@@ -180,7 +181,7 @@ func (o *Offline) write(ctx context.Context, at ring.ID, op *node.Op) (node.Resu
 		if !stored {
 			continue
 		}
-		r := node.Result{Found: existed, Version: version, Expires: next.Expires, Fresh: true}
+		r := node.Result{Found: existed, Version: stamp.Version, Expires: next.Expires, Fresh: true}
 		// The blocks of the ring's value must stay until the ring has this write.
 		if own.Manifest && own.Version == latest.Version && !o.hasBorrowedBlocks(&own) {
 			r.Replaced = own.Value
@@ -199,7 +200,7 @@ func historyAfter(latest *node.Record, offline bool, write kv.Outcome) node.Hist
 	previous, base := latest.History, latest.Version.Time
 	switch {
 	case offline:
-		base = uint64(previous.At(previous.Len()-1).Number &^ absoluteExpiry)
+		base = uint64(previous.At(previous.Len()-1).Number &^ unconfirmedTTL)
 	case previous.Len() == 0 || previous.At(previous.Len()-1).Version != latest.Version:
 		previous = kv.HistoryOf(kv.Outcome{Request: latest.Request, Version: latest.Version})
 	}
@@ -223,6 +224,9 @@ func (o *Offline) replace(record node.Record, expected node.Version) (stored boo
 		o.blocks.Add(1)
 	} else {
 		raise(&o.dates.written, record.Version.Time)
+	}
+	if hasUnconfirmedTTL(&record) {
+		o.dates.uncorrected.Store(true)
 	}
 	return stored, err
 }

@@ -124,7 +124,7 @@ func (p *pass) replayBatch(entries []entry) error {
 			p.fetchDisplaced(asked[i:], currents[i:])
 		}
 		if err == nil && p.offline != nil {
-			err = p.offline.confirm(asked[i].Version)
+			err = p.offline.confirm(&asked[i].Record)
 		}
 		if err == nil {
 			err = p.decide(&d, asked[i], &current.Record)
@@ -221,12 +221,7 @@ func (p *pass) continuesUpload(e *entry, current *node.Record) bool {
 // so it is kept first (mutant displacedDropped). If it is a collection, the owner's sweep frees its pages.
 func (p *pass) offer(d *decisions, e entry, current *node.Record) error {
 	var garbage []byte
-	winner := e.Record
-	if p.offline != nil && !isBorrowed(&winner) && p.server.Ring.Expired(&winner) && p.offline.Copy.ClockSlow() {
-		// The write may have expired only because of that clock, so even a value that it overwrote is kept.
-		winner.History = ""
-	}
-	displaces := p.conflicts(current, &winner) && !displacedDropped.on()
+	displaces := p.conflicts(current, &e.Record) && !displacedDropped.on()
 	if displaces || current.Manifest {
 		whole, fetched := p.displaced[string(e.Key)]
 		if !fetched {

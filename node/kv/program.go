@@ -46,7 +46,7 @@ type Tag interface {
 	// Pages executes operations on the pages of large collections, and returns one answer for each. The operations must
 	// have different keys. They take effect at once, and are not part of the commit.
 	Pages(ops []Op) []Answer
-	// Now returns the current time of the owner's Runtime.
+	// Now returns the current time by which the owner decides whether a value has expired.
 	Now() time.Time
 	// Uint64 returns a random number from the owner's Runtime.
 	Uint64() uint64

@@ -3,6 +3,7 @@ package forced
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
@@ -47,12 +48,22 @@ type Copy interface {
 	// NextVersion returns the version for a write that replaces the given one, unless its kv.Op.Deadline has passed.
 	// The argument previous is the Version.Time of the peer's last offline write. The replica's clock does not advance.
 	// A write with a TTL fails with kv.ErrClockSkew if the clock is known to be slow, because it would expire early.
-	NextVersion(ctx context.Context, after kv.Version, previous uint64, op *kv.Op) (kv.Version, error)
-	// ClockSlow reports whether the machine's clock has been found to be behind the ring's time.
-	ClockSlow() bool
+	NextVersion(ctx context.Context, after kv.Version, previous uint64, op *kv.Op) (Stamp, error)
+	// Now returns the time by which values expire.
+	Now() time.Time
+	// Correction returns the milliseconds to add to an expiry that was Stamp.Unconfirmed, given the version of its write. It
+	// reports false while the ring's time is unknown.
+	Correction(v kv.Version) (millis int64, known bool)
 	// Present returns a version with the ring's time that is newer than after, and durably advances the replica's clock to
 	// it. It fails with kv.ErrClockSkew if that time is unknown, or if after lies in the future.
 	Present(after kv.Version) (kv.Version, error)
+}
+
+// Stamp holds the times of an offline write.
+type Stamp struct {
+	Version     kv.Version
+	Expires     int64
+	Unconfirmed bool // Expires is the end of a TTL that counts from a clock which no other peer has checked
 }
 
 // offlineMark is the end of the Version.Origin of an offline write.

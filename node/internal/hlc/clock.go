@@ -231,8 +231,8 @@ func (c *Clock) latest() uint64 {
 	return wall
 }
 
-// ExpiryTime returns the Version.Time against which TTLs are checked. It also advances the clock to that time, so that
-// later calls do not return an earlier one; see hold.
+// ExpiryTime returns the Version.Time at which TTLs are checked; see ExpiredAt. It also advances the clock to that time,
+// so that later calls do not return an earlier one; see hold.
 func (c *Clock) ExpiryTime() uint64 {
 	now := c.latest()
 	c.hold(now)
@@ -263,7 +263,7 @@ func Ahead(t, wall uint64) time.Duration {
 // keeps doing so, within the limits that hold and latest describe.
 func (c *Clock) Passed(millis int64) bool {
 	now := c.latest()
-	if int64(now>>16) < millis {
+	if c.ExpiredAt(now) < millis {
 		return false
 	}
 	c.hold(now)

@@ -1,6 +1,6 @@
 // Package hlc implements the hybrid logical clock that assigns versions to writes (clock.go), and the Timekeeper, which
-// keeps the correct time even if the system clock is wrong (timekeeper.go; settle.go for peers). It knows nothing about
-// records. Start with Clock.Next.
+// keeps the correct time even if the system clock is wrong (timekeeper.go; settle.go and expiry.go for peers). It knows
+// nothing about records. Start with Clock.Next.
 //
 // # Invariants
 //

@@ -17,7 +17,7 @@ import (
 //   - It does not go back behind a version, or behind another member's time (mutant TimeSetBack). Writes would otherwise
 //     have to wait until it had caught up.
 //   - It jumps forward only to another member's time, or to one that most clocks show. In a tie, it keeps running, or starts
-//     from the slowest clock, so that no key expires early (mutant TieFastest).
+//     from the slowest clock, because it could not return from a fast one (mutant TieFastest).
 //   - If it is ahead of most clocks, it runs slightly slower until it has met them.
 //
 // A peer that may have missed a change of that time does not act on its own until it has asked another peer.
@@ -40,12 +40,6 @@ func Unconfirmed(err error) bool { return errors.Is(err, errUnconfirmed) || erro
 // Jumped reports whether the system clock has jumped ahead since the last comparison.
 func (c *Clock) Jumped() bool { return errors.Is(c.read().unknown, errJumped) }
 
-// Slow reports whether the system clock is behind this peer's time by more than the tolerated skew.
-func (c *Clock) Slow() bool {
-	k, ok := c.Runtime.(*Timekeeper)
-	return ok && k.Off() < -k.maxSkew
-}
-
 // Doubt makes the time unknown until the next call of Settle, so that nothing advances the clock or removes expired values
 // (mutant TimeUndoubted). After a jump ahead, the time first follows the system clock, because most jumps are sleeps.
 func (c *Clock) Doubt() {
@@ -56,20 +50,27 @@ func (c *Clock) Doubt() {
 	last := k.found.Load()
 	estimate := *last
 	_, _, ahead := k.clocks(last)
-	if sure := max(last.off, 0); ahead > sure { // A clock that was slow may have been corrected.
-		estimate.began, estimate.off = last.began.Add(ahead-sure), sure
-	} else {
-		estimate.off = ahead
-	}
+	// slept returns how far a time follows the jump, given its offset. A clock that was slow may have been corrected.
+	slept := func(t time.Duration) time.Duration { return max(0, ahead-max(last.off, t)) }
+	step := slept(0)
+	estimate.began, estimate.off = last.began.Add(step), ahead-step
+	estimate.bounds.earliest += slept(last.bounds.earliest) - step
+	estimate.bounds.latest += slept(last.bounds.latest) - step
 	estimate.doubted = !mutant.TimeUndoubted.On()
 	k.found.CompareAndSwap(last, &estimate) // A concurrent comparison knows better.
 }
 
-// Settle is Timekeeper.Compare for a peer. The arguments say how far the system clocks of other peers, and the times of
-// the members among them, are ahead of this peer's time. Both are empty if no other peer stores any key.
-//
-// The function used returns the newest time that the peer's records show to have been reached, given the clock's bound.
-func (c *Clock) Settle(machines, members []time.Duration, used func(bound uint64) uint64) {
+// Others says how far the times of other peers are ahead of this peer's. The lists are empty if no other peer stores any key.
+type Others struct {
+	Machines   []time.Duration // their system clocks
+	Members    []time.Duration // the times of the members among them
+	Majorities []time.Duration // their results of MajorityTime
+	Away       bool            // the lists are empty, but a peer may return
+}
+
+// Settle is Timekeeper.Compare for a peer. The function used returns the newest time that the peer's records show to have
+// been reached, given the clock's bound.
+func (c *Clock) Settle(others Others, used func(bound uint64) uint64) {
 	k, ok := c.Runtime.(*Timekeeper)
 	if !ok {
 		return
@@ -78,22 +79,30 @@ func (c *Clock) Settle(machines, members []time.Duration, used func(bound uint64
 	estimate := *last
 	now, wall, ahead := k.clocks(last)
 	own, counted := wall.Round(0).Sub(now), wall.Round(0).Add(-ahead).Sub(now) // All times are offsets from now.
-	if len(machines) == 0 {
+	if len(others.Machines) == 0 {
 		own -= max(last.off, 0)
 	}
-	clocks := append([]time.Duration{own}, machines...)
+	clocks := append([]time.Duration{own}, others.Machines...)
 	target, agreed := k.majority(clocks)
+	found := bounds{earliest: target, latest: target, agreed: agreed && len(clocks) > 1}
 	if !agreed {
-		if target, ok = slowest(clocks); !ok {
-			k.Compare(machines)
+		near := plausible(clocks)
+		if 2*len(near) <= len(clocks) {
+			k.Compare(others.Machines)
 			return
+		}
+		found.earliest, found.latest = slices.Min(near), slices.Max(near)
+		if target = found.earliest; mutant.TieFastest.On() {
+			target = found.latest
 		}
 	}
 	c.lowerBound(WallOf(now.Add(target+k.maxSkew+noteAhead)), used)
 
-	limits := slices.Clone(members)
+	limits, majorities := slices.Clone(others.Members), slices.Clone(others.Majorities)
 	if !last.settled.IsZero() && !last.doubted && ahead-last.off <= k.maxSkew/2 {
-		limits = append(limits, counted)
+		if limits = append(limits, counted); last.bounds.agreed {
+			majorities = append(majorities, counted+last.bounds.earliest)
+		}
 	}
 	tooFar := func(t time.Duration) bool { return t-target >= MaxWrong }
 	running := slices.ContainsFunc(limits, func(t time.Duration) bool { return !tooFar(t) })
@@ -109,33 +118,31 @@ func (c *Clock) Settle(machines, members []time.Duration, used func(bound uint64
 		target = slices.Max(limits) - min(steady.Sub(last.settled)/slewShare, k.maxSkew/5)
 	}
 	estimate.settled, estimate.doubted, estimate.err = steady, false, nil
-	estimate.known = len(machines) > 0
+	estimate.known = len(others.Machines) > 0
+	estimate.bounds = found.orEarlier(majorities).relativeTo(target, last.bounds, k.maxSkew)
+	estimate.bounds.unchecked = others.Away && !estimate.bounds.agreed
 	k.shift(last, estimate, target, target-counted, ahead)
 	if c.Note != nil && c.Wall() > c.Noted.Load()+SpanOf(boundLag) {
 		_, _ = c.Next(kv.Version{}) // The next comparison tries again.
 	}
 }
 
-// slowest returns the slowest clock that is not absurdly wrong. It reports false if half of the clocks or more are.
-func slowest(clocks []time.Duration) (time.Duration, bool) {
+// plausible returns the clocks that are not absurdly wrong.
+func plausible(clocks []time.Duration) []time.Duration {
 	sorted := slices.Sorted(slices.Values(clocks))
 	median := sorted[len(sorted)/2]
-	near := slices.DeleteFunc(sorted, func(c time.Duration) bool { return (c - median).Abs() >= MaxWrong })
-	if mutant.TieFastest.On() {
-		slices.Reverse(near)
-	}
-	return near[0], 2*len(near) > len(clocks)
+	return slices.DeleteFunc(sorted, func(c time.Duration) bool { return (c - median).Abs() >= MaxWrong })
 }
 
-// lowerBound replaces a recalled bound that lies beyond plausible by the time that the records show. Earlier releases
+// lowerBound replaces a recalled bound that lies beyond limit by the time that the records show. Earlier releases
 // raised the bound for offline writes, whatever the system clock said, and the whole ring would follow it (mutant
 // BoundKept).
 //
 // No stored record has a version beyond the result. A write that a crash has kept from the store may have one, so new
 // versions also start each millisecond with a counter that the clock does not otherwise start with.
-func (c *Clock) lowerBound(plausible uint64, used func(bound uint64) uint64) {
+func (c *Clock) lowerBound(limit uint64, used func(bound uint64) uint64) {
 	bound := c.Recalled.Swap(0)
-	if bound <= plausible || c.Last.Load() != bound || mutant.BoundKept.On() {
+	if bound <= limit || c.Last.Load() != bound || mutant.BoundKept.On() {
 		return
 	}
 	c.firstCounter.Store(1<<14 + c.Runtime.Uint64()%(1<<14))

@@ -37,6 +37,7 @@ type timeEstimate struct {
 	shifted time.Time // the monotonic time of the last large correction; zero if there was none
 	settled time.Time // the monotonic time of the last call of Clock.Settle; zero if there was none
 	doubted bool      // see Clock.Doubt
+	bounds  bounds
 }
 
 // NewTimekeeper returns a Timekeeper that follows the system clock until that clock jumps. The argument maxSkew is the

@@ -335,6 +335,14 @@ const (
 	TimeSetBack
 	// TieFastest: peers whose clocks disagree follow the fastest one.
 	TieFastest
+	// ExpiryLeads: keys expire by the ring's time, even if that is ahead of the peers' clocks.
+	ExpiryLeads
+	// TieShortens: a TTL starts at the slowest of the clocks that disagree.
+	TieShortens
+	// MajorityForgotten: peers in a tie ignore the time on which most clocks have agreed before.
+	MajorityForgotten
+	// LoneRemoves: a peer removes expired values by a clock that no other peer has checked.
+	LoneRemoves
 	// TimeUndoubted: a restarted peer acts on its system clock before another peer has confirmed it.
 	TimeUndoubted
 	// BoundKept: the ring follows a bound that an earlier release has raised for an offline write.
@@ -345,6 +353,8 @@ const (
 	DepartedCounted
 	// AliasesCounted: each former address of a peer counts in that majority.
 	AliasesCounted
+	// DepartureUnheard: a peer that has left is a silent neighbor for those that have missed its announcement.
+	DepartureUnheard
 	// RefillBlocksPurge: an owner purges no new tombstones in a key range while it fills the next owner.
 	RefillBlocksPurge
 	// LearnerUnpurged: a server that is being filled keeps the tombstones that the replicas purge.

@@ -2,7 +2,6 @@ package owner
 
 import (
 	changefeed "github.com/chordkv/chord/internal/contract/feed"
-	"github.com/chordkv/chord/node/internal/hlc"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
@@ -39,7 +38,7 @@ func (o *Owner) Expired(keys [][]byte) {
 		}
 		// The previous owner has already reported the keys that expired well before this server took over. The margin
 		// of two sweeps covers the keys that it may not have reached.
-		told := uint64(r.Expires)<<16+hlc.SpanOf(2*o.Config.SweepInterval) < rng.Since
+		told := r.Expires+2*o.Config.SweepInterval.Milliseconds() < o.replica.Clock.ExpiredAt(rng.Since)
 		if sink.WantsEvents() && !told {
 			sink.Append(changefeed.Change{Key: key, Event: changefeed.Expired})
 		}

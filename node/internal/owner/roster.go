@@ -107,6 +107,11 @@ func (r Roster) reachesMost(self ring.ID, known []string, responses []response) 
 	return lead > 0
 }
 
+// ExpectsPeers reports whether this server knows another one that has not left for good.
+func (o *Owner) ExpectsPeers() bool {
+	return !o.storedRoster().reachesMost(o.replica.ID(), o.ring.Known(), nil)
+}
+
 // storedRoster returns the Roster in this server's store, which is empty if it has none.
 func (o *Owner) storedRoster() Roster {
 	key := o.RosterKey.Load()

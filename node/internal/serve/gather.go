@@ -199,14 +199,14 @@ func (q *quorumRead) finish(need int) (kv.Result, error) {
 		newest.Tombstone, newest.Value = true, nil
 	}
 	r := kv.Result{Acks: len(q.answers)}
-	s.show(&r, s.Runtime.Now(), &newest, q.Op)
+	s.show(&r, s.replica.Clock.Earliest(), &newest, q.Op)
 	return r, nil
 }
 
 // expired reports whether the newest record has expired.
 func (q *quorumRead) expired() bool {
 	expires := q.newest.Expires != 0 && !q.newest.Tombstone
-	return expires && int64(q.expiryClock>>16) >= q.newest.Expires && !mutant.ExpiryIgnored.On()
+	return expires && q.server.replica.Clock.ExpiredAt(q.expiryClock) >= q.newest.Expires && !mutant.ExpiryIgnored.On()
 }
 
 // add records a replica's response.

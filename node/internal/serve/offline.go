@@ -3,6 +3,7 @@ package serve
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/chordkv/chord/internal/contract/forced"
 	"github.com/chordkv/chord/node/internal/env"
@@ -110,18 +111,26 @@ func (c localCopy) Others() []string { return c.ring.Known() }
 
 func (c localCopy) Visible(r kv.Record) kv.Record { return c.replica.Lapsed(r) }
 
-func (c localCopy) NextVersion(ctx context.Context, after kv.Version, previous uint64, op *kv.Op) (kv.Version, error) {
-	t, err := c.replica.Clock.Provisional(ctx, after.Time, previous)
+func (c localCopy) NextVersion(ctx context.Context, after kv.Version, previous uint64, op *kv.Op) (forced.Stamp, error) {
+	clock := c.replica.Clock
+	unknown := clock.Known(c.Now()) // first, because the time may be confirmed at any moment
+	t, err := clock.Provisional(ctx, after.Time, previous)
 	if err == nil && op.TTL > 0 {
-		err = c.replica.Clock.SetBack(c.replica.Clock.Read())
+		err = clock.SetBack(clock.Read())
 	}
 	if err == nil && c.overdue(op.Deadline) {
 		err = kv.ErrOverdue
 	}
-	return kv.Version{Time: t, Origin: c.Origin()}, err
+	v := kv.Version{Time: t, Origin: c.Origin()}
+	if unknown != nil && op.TTL > 0 {
+		return forced.Stamp{Version: v, Expires: op.Expiry(v), Unconfirmed: true}, err
+	}
+	return forced.Stamp{Version: v, Expires: clock.Expiry(op, v)}, err
 }
 
-func (c localCopy) ClockSlow() bool { return c.replica.Clock.Slow() }
+func (c localCopy) Now() time.Time { return c.replica.Clock.Earliest() }
+
+func (c localCopy) Correction(v kv.Version) (int64, bool) { return c.replica.Clock.Correction(v) }
 
 func (c localCopy) Present(after kv.Version) (kv.Version, error) {
 	v, err := c.replica.Clock.Next(after)

@@ -51,7 +51,7 @@ func (s *Server) readOne(ctx context.Context, op *kv.Op, group []ring.Ref) (r kv
 		return kv.Result{}, false
 	}
 	r.Acks = 1
-	s.show(&r, s.Runtime.Now(), record, op)
+	s.show(&r, s.replica.Clock.Earliest(), record, op)
 	return r, true
 }
 

@@ -108,7 +108,7 @@ func (s *Server) build(next *kv.Record, op *kv.Op, latest *kv.Record, how record
 		next.Version = forced.Rewritten(latest.Version, s.Runtime.Uint64())
 	}
 	outcome.Version = next.Version
-	next.Expires = op.Expiry(next.Version)
+	next.Expires = s.replica.Clock.Expiry(op, next.Version)
 	if op.KeepsExpiry() && !next.Tombstone && visible.Exists() {
 		next.Expires = visible.Expires
 	}

@@ -123,8 +123,8 @@ func (s *Server) Expired(r *kv.Record) bool {
 	if r.Expires == 0 {
 		return false
 	}
-	now := s.Runtime.Now()
-	return s.replica.Clock.Known(now) == nil && r.Expires < now.Add(-s.Config.MaxClockAhead).UnixMilli()
+	cutoff, err := s.replica.Clock.SurelyExpired()
+	return err == nil && r.Expires < cutoff
 }
 
 // Journaled implements forced.Ring. A journal in format 7 has no versions, and is left out. Its keys are written before

@@ -19,7 +19,12 @@ type view struct{ *turn }
 var _ contract.OwnerTag = view{}
 
 // Now implements kv.Tag.
-func (v view) Now() time.Time { return v.server.Runtime.Now() }
+func (v view) Now() time.Time { return v.server.replica.Clock.Earliest() }
+
+// Expiry implements contract.OwnerTag.
+func (v view) Expiry(op *kv.Op, version kv.Version) int64 {
+	return v.server.replica.Clock.Expiry(op, version)
+}
 
 // Age returns the time since the first attempt of one of the programs that the Runner was given.
 func (v view) Age(program int) time.Duration { return v.jobs[program].age() }

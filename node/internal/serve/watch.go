@@ -60,7 +60,7 @@ func (s *Server) current(ctx context.Context, get kv.Op, w *watch.Watch, after k
 	if keyRange == nil {
 		return s.serveApart(ctx, get)
 	}
-	r.Show(s.Runtime.Now(), &record, false)
+	r.Show(s.replica.Clock.Earliest(), &record, false)
 	r.Owner = keyRange.Node.Self
 	r.Arc = keyRange.Arc
 	r.Acks = len(keyRange.Group)/2 + 1

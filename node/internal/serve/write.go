@@ -221,7 +221,7 @@ func answerWrites(c *commit, out *outbox, err error) {
 		}
 		o := &j.outcome
 		out.succeed(j, kv.Result{
-			Found: o.Existed, Number: o.Number, Version: o.Version, Expires: j.Expiry(o.Version),
+			Found: o.Existed, Number: o.Number, Version: o.Version, Expires: j.server.replica.Clock.Expiry(j.Op, o.Version),
 			Acks: c.acks, Replaced: j.replaced, Fresh: !c.duplicate,
 		})
 		j.recycle()
@@ -316,7 +316,7 @@ func (w *write) evaluatePlain(latest *kv.Record) error {
 	}
 	w.duplicate = known
 	w.record.Version = v
-	w.record.Expires = w.Expiry(v)
+	w.record.Expires = s.replica.Clock.Expiry(w.Op, v)
 	w.outcome = kv.Outcome{Version: v, Existed: latest.Exists() && (latest.Expires == 0 || !s.replica.Lapsed(*latest).Tombstone)}
 	if known && latest.Version.Newer(v) && w.cached() {
 		// If the old record were sent again, it could reach a replica after the tombstone that replaced it was purged.

@@ -264,13 +264,14 @@ type HelloResponse struct {
 	FormatDrained bool   `protobuf:"varint,34,opt,name=format_drained,json=formatDrained,proto3" json:"format_drained,omitempty"` // during a switch back: the server stores no more records of the newer format
 	// From a member to a server that has yet to choose its ID: the addresses of the joining servers that came before it.
 	EarlierJoiners []string      `protobuf:"bytes,40,rep,name=earlier_joiners,json=earlierJoiners,proto3" json:"earlier_joiners,omitempty"`
-	MemoryLimit    int64         `protobuf:"varint,54,opt,name=memory_limit,json=memoryLimit,proto3" json:"memory_limit,omitempty"`   // of the in-memory store of a server with --evict; otherwise 0, as from older versions
-	PeerToPeer     bool          `protobuf:"varint,55,opt,name=peer_to_peer,json=peerToPeer,proto3" json:"peer_to_peer,omitempty"`    // the server's --peer-to-peer setting; false from older versions
-	CallBack       *CallBack     `protobuf:"bytes,56,opt,name=call_back,json=callBack,proto3" json:"call_back,omitempty"`             // only if the request has asked for it; unset from older versions
-	Deltas         bool          `protobuf:"varint,57,opt,name=deltas,proto3" json:"deltas,omitempty"`                                // the server knows Record.delta_version
-	PeerSettings   *PeerSettings `protobuf:"bytes,58,opt,name=peer_settings,json=peerSettings,proto3" json:"peer_settings,omitempty"` // only with peer_to_peer; unset from older versions
-	SettlesTime    bool          `protobuf:"varint,59,opt,name=settles_time,json=settlesTime,proto3" json:"settles_time,omitempty"`   // a peer that sets ring_time_ms only after a comparison with the other peers; false from older versions
-	KnowsGuests    bool          `protobuf:"varint,70,opt,name=knows_guests,json=knowsGuests,proto3" json:"knows_guests,omitempty"`   // the server can call guests; see RelayService
+	MemoryLimit    int64         `protobuf:"varint,54,opt,name=memory_limit,json=memoryLimit,proto3" json:"memory_limit,omitempty"`            // of the in-memory store of a server with --evict; otherwise 0, as from older versions
+	PeerToPeer     bool          `protobuf:"varint,55,opt,name=peer_to_peer,json=peerToPeer,proto3" json:"peer_to_peer,omitempty"`             // the server's --peer-to-peer setting; false from older versions
+	CallBack       *CallBack     `protobuf:"bytes,56,opt,name=call_back,json=callBack,proto3" json:"call_back,omitempty"`                      // only if the request has asked for it; unset from older versions
+	Deltas         bool          `protobuf:"varint,57,opt,name=deltas,proto3" json:"deltas,omitempty"`                                         // the server knows Record.delta_version
+	PeerSettings   *PeerSettings `protobuf:"bytes,58,opt,name=peer_settings,json=peerSettings,proto3" json:"peer_settings,omitempty"`          // only with peer_to_peer; unset from older versions
+	SettlesTime    bool          `protobuf:"varint,59,opt,name=settles_time,json=settlesTime,proto3" json:"settles_time,omitempty"`            // a peer that sets ring_time_ms only after a comparison with the other peers; false from older versions
+	MajorityTimeMs uint64        `protobuf:"varint,60,opt,name=majority_time_ms,json=majorityTimeMs,proto3" json:"majority_time_ms,omitempty"` // the time on which most clocks of the peers have last agreed, kept running; 0 if unknown
+	KnowsGuests    bool          `protobuf:"varint,70,opt,name=knows_guests,json=knowsGuests,proto3" json:"knows_guests,omitempty"`            // the server can call guests; see RelayService
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -576,6 +577,13 @@ func (x *HelloResponse) GetSettlesTime() bool {
 		return x.SettlesTime
 	}
 	return false
+}
+
+func (x *HelloResponse) GetMajorityTimeMs() uint64 {
+	if x != nil {
+		return x.MajorityTimeMs
+	}
+	return 0
 }
 
 func (x *HelloResponse) GetKnowsGuests() bool {
@@ -1410,7 +1418,7 @@ const file_chord_v1_ring_proto_rawDesc = "" +
 	"\x06newest\x18\x06 \x01(\rR\x06newest\x12\x10\n" +
 	"\x03was\x18\a \x01(\fR\x03was\x12\x16\n" +
 	"\x06wanted\x18\b \x03(\tR\x06wanted\x12\x1b\n" +
-	"\tcall_back\x18\t \x01(\bR\bcallBack\"\xaf\n" +
+	"\tcall_back\x18\t \x01(\bR\bcallBack\"\xd9\n" +
 	"\n" +
 	"\rHelloResponse\x12\x1a\n" +
 	"\bprotocol\x18\x01 \x01(\rR\bprotocol\x12\x18\n" +
@@ -1459,7 +1467,8 @@ const file_chord_v1_ring_proto_rawDesc = "" +
 	"\tcall_back\x188 \x01(\v2\x12.chord.v1.CallBackR\bcallBack\x12\x16\n" +
 	"\x06deltas\x189 \x01(\bR\x06deltas\x12;\n" +
 	"\rpeer_settings\x18: \x01(\v2\x16.chord.v1.PeerSettingsR\fpeerSettings\x12!\n" +
-	"\fsettles_time\x18; \x01(\bR\vsettlesTime\x12!\n" +
+	"\fsettles_time\x18; \x01(\bR\vsettlesTime\x12(\n" +
+	"\x10majority_time_ms\x18< \x01(\x04R\x0emajorityTimeMs\x12!\n" +
 	"\fknows_guests\x18F \x01(\bR\vknowsGuestsJ\x04\b\x10\x10\x11J\x04\b\x12\x10\x13\"s\n" +
 	"\fPeerSettings\x12\x1a\n" +
 	"\breplicas\x18\x01 \x01(\rR\breplicas\x12$\n" +

@@ -240,6 +240,13 @@ func (m *HelloResponse) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0xb0
 	}
+	if m.MajorityTimeMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.MajorityTimeMs))
+		i--
+		dAtA[i] = 0x3
+		i--
+		dAtA[i] = 0xe0
+	}
 	if m.SettlesTime {
 		i--
 		if m.SettlesTime {
@@ -1583,6 +1590,9 @@ func (m *HelloResponse) SizeVT() (n int) {
 	}
 	if m.SettlesTime {
 		n += 3
+	}
+	if m.MajorityTimeMs != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.MajorityTimeMs))
 	}
 	if m.KnowsGuests {
 		n += 3
@@ -3379,6 +3389,25 @@ func (m *HelloResponse) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.SettlesTime = bool(v != 0)
+		case 60:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field MajorityTimeMs", wireType)
+			}
+			m.MajorityTimeMs = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.MajorityTimeMs |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		case 70:
 			if wireType != 0 {
 				return fmt.Errorf("proto: wrong wireType = %d for field KnowsGuests", wireType)

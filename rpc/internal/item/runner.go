@@ -119,7 +119,7 @@ func (b *batch) apply(k *key, write *node.Op, version node.Version) {
 	if events := b.tag.Events(); events != nil {
 		events.AddWrite(write, k.item.Found)
 	}
-	next := node.Record{Version: version, Value: write.Value, Flags: write.Flags, Expires: write.Expiry(version)}
+	next := node.Record{Version: version, Value: write.Value, Flags: write.Flags, Expires: b.tag.Expiry(write, version)}
 	if write.Kind == node.OpTouch {
 		next.Value, next.Flags = k.item.Value, k.item.Flags
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/internal/contract/lateness"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
@@ -67,6 +68,9 @@ func (r ringService) Hello(ctx context.Context, m *chordv1.HelloRequest) (*chord
 		if t := p.RingTime().Agreed; !t.IsZero() {
 			answer.RingTimeMs = uint64(t.UnixMilli())
 		}
+	}
+	if err == nil && p.own != nil {
+		answer.MajorityTimeMs = uint64(max(0, p.own.Internal(contract.InModule{}).MajorityTime().UnixMilli()))
 	}
 	return answer, nil
 }
