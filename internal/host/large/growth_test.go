@@ -83,21 +83,34 @@ func compare(t *testing.T, settings func() host.Config, rest time.Duration, size
 				atMost(t, "connections after the commands", r.afterCommands.connections.mean, 1.25*r.idle.connections.mean)
 			}
 			if small := reports[size/4]; small != nil {
-				r.checkGrowth(t, small)
+				r.checkGrowth(t, small, limitsFor(settings()))
 			}
 		})
 	}
 }
 
+// growthLimits are the factors by which costs may grow with four times the servers.
+type growthLimits struct{ mean, busiest, crash float64 }
+
+// limitsFor returns the limits for servers with the given settings. Peers, and servers without gossip, poll the ring
+// instead of relying on a routing table. With 25 servers, they have far fewer fingers than with 100, so their limits
+// only rule out linear growth.
+func limitsFor(cfg host.Config) growthLimits {
+	if cfg.PeerToPeer || cfg.Gossip == host.Off {
+		return growthLimits{mean: 3, busiest: 3, crash: 3}
+	}
+	return growthLimits{mean: 1.5, busiest: 2, crash: 2}
+}
+
 // checkGrowth checks the figures against those of a ring with a quarter of the servers.
-func (r *report) checkGrowth(t *testing.T, small *report) {
+func (r *report) checkGrowth(t *testing.T, small *report, limits growthLimits) {
 	for name, f := range map[string][2]figure{
 		"connections": {small.idle.connections, r.idle.connections},
 		"goroutines":  {small.idle.goroutines, r.idle.goroutines},
 		"RPCs":        {small.idle.rpcs, r.idle.rpcs},
 	} {
-		atMost(t, "growth of the mean idle server's "+name, f[1].mean/f[0].mean, 1.5)
-		atMost(t, "growth of the busiest idle server's "+name, f[1].busiest/f[0].busiest, 2)
+		atMost(t, "growth of the mean idle server's "+name, f[1].mean/f[0].mean, limits.mean)
+		atMost(t, "growth of the busiest idle server's "+name, f[1].busiest/f[0].busiest, limits.busiest)
 	}
 	for _, command := range commands {
 		if cost, ok := r.costs[command.name]; ok {
@@ -107,7 +120,7 @@ func (r *report) checkGrowth(t *testing.T, small *report) {
 		}
 	}
 	if crash, ok := r.costs["crash"]; ok {
-		atMost(t, "growth of the RPCs of a crash", crash.rpcs.total/small.costs["crash"].rpcs.total, 2)
+		atMost(t, "growth of the RPCs of a crash", crash.rpcs.total/small.costs["crash"].rpcs.total, limits.crash)
 	}
 }
 
