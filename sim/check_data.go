@@ -127,7 +127,7 @@ func (c *Checker) End(op *Operation) {
 		c.checkLookup(op)
 		return
 	}
-	if !c.checks.Data {
+	if c.checkTTL(op); !c.checks.Data {
 		return
 	}
 	k, b := c.history(op.Key), c.begun[op.Number]
@@ -173,7 +173,7 @@ func (c *Checker) checkWrite(k *keyHistory, op *Operation, b *begun) {
 	level := op.Level
 	need := c.need(level)
 	now := acked{v, op.Kind == OpDelete, op.Begin, c.w.Now(), 0}
-	if end, ok := endOf(op); ok {
+	if end, ok := endOf(op); ok && (end == 0 || !c.w.clocks.wereWrong()) {
 		now.ends = end
 	} else if k.lives.used {
 		now.ends = -1

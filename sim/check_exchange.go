@@ -144,6 +144,9 @@ func (c *offlineCheck) redated(h *Host, old, record *node.Record) {
 	for _, s := range c.held {
 		delete(s.versions[h], string(old.Key))
 	}
+	if clocks := c.r.w.clocks; clocks != nil {
+		clocks.ends[record.Version] = clocks.ends[old.Version]
+	}
 	k.own[h] = record.Version
 	delete(c.r.checker.latest, forced.OfflineOrigin(h.Identity().Origin()))
 }

@@ -45,7 +45,7 @@ func endOf(op *Operation) (end int64, ok bool) {
 // checkEnd: whoever says when a value expires is told the same as whoever reads it.
 func (c *Checker) checkEnd(k *keyHistory, op *Operation) bool {
 	end, ok := endOf(op)
-	if !k.lives.used || !ok {
+	if !k.lives.used || !ok || c.w.clocks.wereWrong() {
 		return true
 	}
 	if op.TTL > 0 && op.Result.Expires != end {
@@ -87,7 +87,7 @@ func (c *Checker) staysExpired(k *keyHistory, op *Operation) bool {
 // expire.
 func (c *Checker) checkLife(k *keyHistory, op *Operation) bool {
 	r := &op.Result
-	if !k.lives.used || r.Version.IsZero() {
+	if !k.lives.used || r.Version.IsZero() || c.w.clocks.wereWrong() { // see checkTTL
 		return true
 	}
 	bound := c.cfg.MaxClockAhead.Milliseconds()

@@ -159,7 +159,7 @@ func (c *offlineCheck) checkOfflineGet(op *Operation, d *offlineDebt) {
 		c.fail(checkOffline, op, "has found no record, although this peer has no copy from before the first write")
 	}
 	for _, w := range c.r.returned.key(op.Key).acked {
-		expired := w.Expires != 0 && w.Expires <= millis(op.End+c.r.s.Node.MaxClockAhead)
+		expired := c.r.w.mayHaveExpired(&w, op.End) || w.Expires != 0 && c.r.w.clocks.mayHide(op)
 		wrong := r.Found && (w.Tombstone || !bytes.Equal(r.Value, w.Value)) || !r.Found && !w.Tombstone && !expired
 		if w.Version == r.Version && wrong {
 			c.fail(checkOffline, op, "returned version %v with other contents than were acknowledged", r.Version)

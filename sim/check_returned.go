@@ -199,7 +199,7 @@ func (c *returnedCheck) judgeKey(key []byte, served *node.Record, aside []node.R
 		holds := func(r node.Record) bool {
 			return same(r.Version) && r.Tombstone == w.Tombstone && bytes.Equal(r.Value, w.Value)
 		}
-		expired := w.Expires != 0 && w.Expires <= millis(c.r.w.now+c.r.s.Node.MaxClockAhead)
+		expired := c.r.w.mayHaveExpired(&w, c.r.w.now)
 		switch {
 		case same(served.Version):
 			if !holds(*served) && !expired {

@@ -139,6 +139,9 @@ var mutants = []mutant{
 	{node: "returned-outranks", scenario: "offline-returned", seed: 1, check: "QuorumKept"},
 	{node: "offline-refusals-trusted", scenario: "offline-firewall", seed: 1, check: "QuorumKept"},
 	{node: "ack-early", scenario: "offline-rough", seed: 1, check: "QuorumKept"}, // the ring's version falls
+	{node: "expiry-leads", scenario: "peers-lone-clock", seed: 2, check: sim.CheckExpiry},
+	{node: "lone-removes", scenario: "peers-lone-clock", seed: 1, check: "Returned"},
+	{replay: "expiry-uncorrected", scenario: "peers-slow-clock", seed: 1, check: sim.CheckExpiry},
 
 	// Corrupt disks.
 	{node: "damaged-owner-reads", scenario: "corruption", seed: 416, check: sim.CheckAnswers},

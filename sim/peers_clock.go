@@ -2,6 +2,7 @@ package sim
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/chordkv/chord/internal/contract"
@@ -12,6 +13,10 @@ import (
 // simulated servers use their host's clock as it is. The caller must pass the new server to start.
 func (h *Host) keepTime(rt hostRuntime) (k *node.Timekeeper, start func(*node.Process)) {
 	const interval, suspicion, step = time.Minute, time.Second, 250 * time.Millisecond
+	if h.w.clocks == nil {
+		h.w.clocks = newPeerClocks(h.w)
+	}
+	h.w.clocks.observe(h)
 	asked := false
 	k = node.NewTimekeeper(rt, h.w.options.Config.MaxClockAhead, func() { asked = true })
 	return k, func(p *node.Process) {
@@ -20,17 +25,25 @@ func (h *Host) keepTime(rt hostRuntime) (k *node.Timekeeper, start func(*node.Pr
 		h.Go(func() {
 			// Bound: the task ends with the server.
 			for {
-				wait := interval
-				answered := server.SettleClock(h.joiner().Greet(ctx, p.Known()))
+				h.w.clocks.observe(nil)
+				wait, began := interval, h.w.now
+				greetings := h.joiner().Greet(ctx, p.Known())
+				answered := server.SettleClock(greetings)
 				if !answered && server.Copy().Offline() {
 					server.AssumeSleep()
 				}
-				if _, agreed := k.Agreed(); !answered || !agreed || k.Off() != 0 {
+				_, agreed := k.Agreed()
+				if !answered || !agreed || k.Off() != 0 {
 					wait = suspicion
 				}
-				for asked = false; wait > 0 && !asked; wait -= step {
+				met := agreed && slices.ContainsFunc(greetings, func(g node.Greeting) bool { return g.Err == nil && g.Process != h.Identity() })
+				asked = false
+				for waited := step; waited <= wait && !asked; waited += step {
 					_ = rt.Sleep(ctx, step) // The context never ends.
 					k.Now()                 // notices a jump
+					if h.w.clocks.observe(nil); met && waited == 2*step {
+						h.w.clocks.met(h, began)
+					}
 				}
 			}
 		})

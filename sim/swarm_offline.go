@@ -1,9 +1,6 @@
 package sim
 
-import (
-	"slices"
-	"time"
-)
+import "time"
 
 // drawOffline makes the peers of a variant work offline. Nights cause restarts with nobody in reach, and handoffs. The
 // outages that chance would rarely arrange come before the first night.
@@ -60,16 +57,20 @@ func (s *Scenario) drawOffline(r *Rand) {
 	}
 }
 
-// drawWrongClocks makes one or two clocks wrong for a while. The checks of TTLs know only the true time, which the ring
-// need not have then, so no key gets a TTL.
+// drawWrongClocks makes one or two clocks wrong for a while. Some keys are often read while their TTLs run.
 func (s *Scenario) drawWrongClocks(r *Rand, order []int) {
-	offsets := []time.Duration{time.Second, time.Minute, 2 * time.Hour, 11 * time.Hour}
+	offsets := []time.Duration{time.Second, 10 * time.Second, time.Minute, 2 * time.Hour, 11 * time.Hour}
 	for range 1 + r.IntN(2) {
 		f := Fault{Kind: FaultClock, At: stretched(r, s.Duration/6), For: stretched(r, s.Duration/3), Nodes: []int{order[r.IntN(len(order))]}}
 		f.Offset = offsets[r.IntN(len(offsets))] * time.Duration(2*r.IntN(2)-1)
 		s.Faults = append(s.Faults, f)
+		if r.chance(0.5) { // The peer restarts with that clock, and has nobody to ask.
+			s.Faults = append(s.Faults,
+				Fault{Kind: FaultCrash, At: f.At, For: 15 * time.Second, Nodes: f.Nodes},
+				Fault{Kind: FaultPartition, At: f.At, For: 45 * time.Second, Nodes: f.Nodes})
+		}
 	}
-	s.Workload = slices.DeleteFunc(s.Workload, func(w Workload) bool { return w.TTL > 0 })
+	s.Workload = append(s.Workload, Workload{Op: OpPut, Rate: 0.3, Keys: 6, TTL: 40 * time.Second})
 }
 
 // droppedPeersMeet stops most peers in turn, slowly enough for the others to keep their quorum. They then return

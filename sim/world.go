@@ -23,6 +23,7 @@ type World struct {
 	gossip  gossiping
 	cluster node.ClusterID // zero before there has been a ring
 	hosts   []*Host
+	clocks  *peerClocks // nil unless peers compare their clocks
 	wired   Rand
 	unheard node.Events // what processes are told to tell where nobody listens: nothing
 
