@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -46,11 +47,12 @@ func (h *homes) waitForDoctor(allowed ...string) doctor.Report {
 }
 
 // audit pauses the clients, and checks every key on every peer. The last audit also gets chunked conflicts back.
-func (h *homes) audit(last bool) {
+func (h *homes) audit(last bool, allowed ...string) {
 	h.busy.Lock()
 	defer h.busy.Unlock()
 	var export strings.Builder
-	for _, f := range h.waitForDoctor("set-aside").Findings {
+	exported := make(map[string]bool) // Every peer exports the conflicts of one that has quit.
+	for _, f := range h.waitForDoctor(append(allowed, "set-aside")...).Findings {
 		h.t.Logf("doctor: %s: %s", f.ID, f.What)
 		if f.ID != "set-aside" {
 			continue
@@ -59,13 +61,18 @@ func (h *homes) audit(last bool) {
 		if out.code != cli.ExitOK || len(h.ledger.conflictsIn(out.stdout)) == 0 {
 			h.t.Errorf("%s exports no conflict: exit code %d: %s", f.Addr, out.code, out.stderr)
 		}
-		export.WriteString(out.stdout)
+		for line := range strings.Lines(out.stdout) {
+			if !exported[line] {
+				exported[line] = true
+				export.WriteString(line)
+			}
+		}
 	}
 	peers := make(map[string]doFunc)
 	for _, l := range h.all {
 		peers[l.name] = l.client.do
 	}
-	h.ledger.audit(peers, export.String(), true)
+	h.ledger.audit(peers, export.String()+h.orphanedPhotos(export.String()), true)
 	h.onEach(func(i int, l *laptop) {
 		for ; i < len(h.ledger.chunked); i += len(h.all) {
 			k := h.ledger.chunked[i]
@@ -80,6 +87,81 @@ func (h *homes) audit(last bool) {
 		h.restorePhotos(export.String())
 	}
 	h.logf("the audit has ended")
+}
+
+// orphanedPhotos returns a line for each chunked conflict that the ring has and the exports lack, as they lack those of a peer
+// that has quit. The line's value is the size.
+func (h *homes) orphanedPhotos(export string) string {
+	if h.quitter == nil {
+		return ""
+	}
+	out := h.relay.client.chord("conflicts", "-o", "json")
+	if out.code != cli.ExitOK {
+		h.t.Fatalf("chord conflicts: exit code %d: %s", out.code, out.stderr)
+	}
+	exported := h.ledger.conflictsIn(export)
+	var lines strings.Builder
+	for listing := json.NewDecoder(strings.NewReader(out.stdout)); listing.More(); {
+		var c struct {
+			ID, Key string
+			Size    int
+		}
+		h.net.must(listing.Decode(&c))
+		if !strings.HasPrefix(c.Key, "photo") || slices.Contains(exported[c.Key], strconv.Itoa(c.Size)) {
+			continue
+		}
+		if got := h.relay.client.chord("conflicts", "get", c.ID); got.stdout != string(photo(c.Size)) {
+			h.t.Errorf("the conflict %s of %s is not whole: exit code %d: %s", c.ID, c.Key, got.code, got.stderr)
+		}
+		fmt.Fprintf(&lines, `{"key":%q,"value":"%d"}`+"\n", c.Key, c.Size)
+	}
+	return lines.String()
+}
+
+// sample returns the writes that a peer serves for every twentieth key. It skips the keys that are in use, which
+// may be by a client that is asleep.
+func (h *homes) sample(l *laptop) map[*ledgerKey]*ledgerWrite {
+	var mu sync.Mutex
+	var reads sync.WaitGroup
+	served := make(map[*ledgerKey]*ledgerWrite)
+	for keys := range slices.Chunk(h.ledger.plain, 20) {
+		if k := keys[len(keys)-1]; k.turn.TryLock() {
+			reads.Go(func() {
+				defer k.turn.Unlock()
+				if w, _ := h.ledger.read(k, l.name, l.client.do); w != nil { // a failed read returns nil
+					mu.Lock()
+					defer mu.Unlock()
+					served[k] = w
+				}
+			})
+		}
+	}
+	reads.Wait()
+	return served
+}
+
+// wantExchanged waits until a laptop has served each acknowledged write of another peer's sample, or a later one.
+func (h *homes) wantExchanged(l *laptop, missing map[*ledgerKey]*ledgerWrite, end time.Time) {
+	maps.DeleteFunc(missing, func(_ *ledgerKey, w *ledgerWrite) bool { return !w.acked })
+	total := len(missing)
+	for late := false; len(missing) > 0 && !late; time.Sleep(time.Second) {
+		late = time.Now().After(end)
+		for k, w := range h.sample(l) {
+			k.turn.Lock() // A read may change a version. No client that is asleep has this key.
+			if w.includes(missing[k]) {
+				delete(missing, k)
+			}
+			k.turn.Unlock()
+		}
+	}
+	for k, w := range missing { // The last sample may have skipped a key.
+		k.turn.Lock()
+		if got, err := h.ledger.read(k, l.name, l.client.do); err != nil || !got.includes(w) {
+			h.ledger.complain(k, "%s serves %v (error: %v), although the relay had %v when it woke", l.name, got, err, w)
+		}
+		k.turn.Unlock()
+	}
+	h.logf("%s has been compared with the relay for %d keys", l.name, total)
 }
 
 func (l *laptop) wantPhoto(k *ledgerKey, size string) {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -140,8 +141,24 @@ func (n *internet) namespace(name string) string {
 	name = n.prefix + name
 	n.must(ip(nil, "netns", "add", name))
 	n.t.Cleanup(func() { _ = ip(nil, "netns", "delete", name) })
+	if deadline, ok := n.t.Deadline(); ok { // A test that times out runs no cleanup.
+		timer := time.AfterFunc(time.Until(deadline)-3*time.Second, func() { destroyNamespace(name) })
+		n.t.Cleanup(func() { timer.Stop() })
+	}
 	n.ip(name, "link set lo up")
 	return name
+}
+
+// destroyNamespace kills the programs that the test has started in a namespace, and deletes it. Nobody is left to handle
+// its errors.
+func destroyNamespace(name string) {
+	pids, _ := exec.Command(ipProgram(), "netns", "pids", name).Output()
+	for field := range strings.FieldsSeq(string(pids)) {
+		if pid, _ := strconv.Atoi(field); pid > 0 && pid != os.Getpid() {
+			_ = unix.Kill(pid, unix.SIGKILL)
+		}
+	}
+	_ = ip(nil, "netns", "delete", name)
 }
 
 func (n *internet) ip(namespace string, commands ...string) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -65,7 +66,11 @@ func (s *share) count(err error) {
 
 func (l *laptop) boot() {
 	l.stopping.Store(nil)
-	l.start("chordd", l.args...)
+	program := "chordd"
+	if l.faults != "" {
+		program, _ = faulty() // The test has checked the error.
+	}
+	l.start(program, l.args...)
 	l.client = startLocalClient(l.friend)
 	l.awake.Store(l.client)
 }
@@ -105,9 +110,19 @@ func (l *laptop) listens() bool {
 	})
 }
 
-func (l *laptop) comeBack() {
+// setClock sets how far the peer's clock is ahead. The first call takes effect at the next start.
+func (l *laptop) setClock(ahead time.Duration) {
+	l.faults = filepath.Join(l.home, "faults")
+	l.net.must(os.WriteFile(l.faults, fmt.Append(nil, "clock ", ahead), 0o600))
+}
+
+func (l *laptop) connect() {
 	l.ledger.expectReplay()
 	l.net.filter(l.namespace, "")
+}
+
+func (l *laptop) comeBack() {
+	l.connect()
 	if l.absence != asleep {
 		l.boot()
 		return

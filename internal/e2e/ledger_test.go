@@ -32,6 +32,10 @@ type ledger struct {
 	// do, they must read their own writes. If atHome is nil, the ledger does not check that.
 	atHome func(peer string) bool
 
+	// wrongClock is true while a peer's clock is wrong. Writes that cannot see each other then need not have their versions in
+	// the order of real time.
+	wrongClock atomic.Bool
+
 	lastReturn atomic.Int64 // of any peer, in Unix nanoseconds
 	complaints atomic.Int32
 }
@@ -56,7 +60,22 @@ type ledgerWrite struct {
 	racing bool
 	// The write was offline and took no round trip, so such a race is far less likely.
 	immediate bool
+
+	wrongClock bool // see ledger
+	// future is the version of an offline write that its peer has yet to move to the present. Until a client has read the
+	// final one, version is only a lower bound.
+	future node.Version
 }
+
+// date records a version with which a write was acknowledged or read.
+func (w *ledgerWrite) date(v node.Version) {
+	w.version, w.future = v, node.Version{}
+	if w.wrongClock && forced.IsOffline(v) && v.Millis() > time.Now().Add(time.Minute).UnixMilli() {
+		w.version.Time, w.future = uint64(w.began.Add(-time.Second).UnixMilli())<<16, v
+	}
+}
+
+func (w *ledgerWrite) undated() bool { return !w.future.IsZero() }
 
 func (w *ledgerWrite) String() string {
 	if w == nil {
@@ -135,7 +154,9 @@ func (l *ledger) update(peer string, do doFunc, r *rand.Rand, count func(error))
 // write records a write. An error that does not match node.ErrUnknown promises that the write has had no effect.
 func (l *ledger) write(k *ledgerKey, peer string, saw *ledgerWrite, value string, send func() (node.Result, error)) error {
 	w := &ledgerWrite{peer: peer, value: value, began: time.Now(), saw: saw}
+	w.wrongClock = l.wrongClock.Load()
 	r, err := send()
+	w.wrongClock = w.wrongClock || l.wrongClock.Load() // The client may have slept meanwhile.
 	if err != nil && !errors.Is(err, node.ErrUnknown) {
 		return err
 	}
@@ -152,22 +173,24 @@ func (l *ledger) write(k *ledgerKey, peer string, saw *ledgerWrite, value string
 	if err != nil {
 		return err
 	}
-	w.acked, w.offline, w.version = true, r.Offline, r.Version
-	if previous != nil && !w.version.Newer(previous.version) {
+	w.acked, w.offline = true, r.Offline
+	w.date(r.Version)
+	if previous != nil && !r.Version.Newer(previous.version) && (!w.wrongClock || saw.includes(previous)) {
 		l.complain(k, "%v has a lower version than the earlier %v", w, previous)
 	}
 	time.Sleep(time.Millisecond) // Peers that cannot reach each other order their writes by the millisecond.
 	return nil
 }
 
-// lastAcked returns the last acknowledged write through a peer, or through any if peer is empty.
-func (k *ledgerKey) lastAcked(peer string) *ledgerWrite {
-	for _, w := range slices.Backward(k.writes) {
-		if w.acked && (peer == "" || w.peer == peer) {
-			return w
+// lastAcked returns the acknowledged write with the newest version through a peer, or through any if peer is empty. That is
+// the last one unless a clock was wrong.
+func (k *ledgerKey) lastAcked(peer string) (last *ledgerWrite) {
+	for _, w := range k.writes {
+		if w.acked && (peer == "" || w.peer == peer) && (last == nil || w.version.Newer(last.version)) {
+			last = w
 		}
 	}
-	return nil
+	return last
 }
 
 // includes reports whether a read that has returned w shows the acknowledged write, or a later one.
@@ -185,8 +208,8 @@ func (l *ledger) read(k *ledgerKey, peer string, do doFunc) (*ledgerWrite, error
 	if r.Found || !r.Version.IsZero() {
 		if w = k.find(ledgerValue(r.Value, r.Manifest), r.Version); w == nil {
 			l.complain(k, "%s serves %q with version %v, which nobody has written", peer, r.Value, r.Version)
-		} else if !w.acked {
-			w.version = r.Version
+		} else if !w.acked || w.undated() {
+			w.date(r.Version)
 		}
 	}
 	if own := k.lastAcked(peer); l.atHome != nil && !w.includes(own) && l.atHome(peer) {
@@ -200,9 +223,11 @@ func (k *ledgerKey) find(value string, version node.Version) (unknown *ledgerWri
 	for _, w := range k.writes {
 		switch {
 		case w.value != value:
-		case forced.SameWrite(w.version, version):
+		case forced.SameWrite(w.version, version), w.undated() && w.future == version:
 			return w
-		case !w.acked && w.began.UnixMilli() <= int64(version.Time>>16):
+		case w.undated() && w.future.Origin == version.Origin && version.Newer(w.version) && w.future.Newer(version):
+			unknown = w
+		case !w.acked && (w.wrongClock || w.began.UnixMilli() <= int64(version.Time>>16)):
 			unknown = w
 		}
 	}
@@ -299,7 +324,7 @@ func (l *ledger) auditServed(k *ledgerKey, peers map[string]doFunc) (served *led
 func (l *ledger) auditLosers(k *ledgerKey, served *ledgerWrite, conflicts []string) (slow, immediate int64) {
 	for i, w := range k.writes {
 		overwrote := func(later *ledgerWrite) bool { return later.saw == w }
-		mayHave := func(later *ledgerWrite) bool { return later.racing && !later.saw.includes(w) }
+		mayHave := func(later *ledgerWrite) bool { return later.racing && (w.undated() || !later.saw.includes(w)) }
 		switch {
 		case !w.acked, w.value == "", w == served, slices.Contains(conflicts, w.value):
 		case slices.ContainsFunc(k.writes[i+1:], overwrote):
@@ -325,7 +350,7 @@ func (l *ledger) auditConflicts(k *ledgerKey, served *ledgerWrite, conflicts []s
 		}
 		w := k.writes[i]
 		rival := func(other *ledgerWrite) bool {
-			mayBeNewer := other.began.After(w.began) || !other.acked && other != w
+			mayBeNewer := other.began.After(w.began) || other.version.Newer(w.version) || (!other.acked || other.undated()) && other != w
 			return mayBeNewer && !other.follows(w)
 		}
 		if w == served || exact && !slices.ContainsFunc(k.writes, rival) {

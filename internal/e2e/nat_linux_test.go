@@ -24,6 +24,7 @@ type friend struct {
 	t               *testing.T
 	namespace, home string
 	token           string
+	faults          string   // the file of faults; see faulty
 	screen          *os.File // the server's standard output; may be nil
 	server          *exec.Cmd
 }
@@ -72,6 +73,7 @@ func (f *friend) start(program string, args ...string) {
 	if f.screen != nil {
 		server.Stdout = f.screen
 	}
+	server.Env = append(server.Env, "FAULTS_OF_CHORDD="+f.faults)
 	if server.Stderr = log; f.token != "" {
 		server.Env = append(server.Env, "CHORDD_TOKEN="+f.token)
 	}
