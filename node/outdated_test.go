@@ -10,6 +10,7 @@ import (
 
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
+	"github.com/chordkv/chord/ring"
 )
 
 // purge deletes a key, and waits until its tombstone is gone. All replica sets have then recorded Promise.Synced.
@@ -46,6 +47,36 @@ func TestFormerReplicaIsNotOutdated(t *testing.T) {
 		}
 		c.kill(guest)
 		c.converge(time.Minute)
+		if n := c.outdated.Load(); n > 0 {
+			t.Errorf("%d reports of an outdated disk, although no server has restarted", n)
+		}
+	})
+}
+
+// A replica that has set its records aside lacks the records of Promise.Synced too, but its disk was not rolled back.
+func TestRetiredReplicaIsNotReported(t *testing.T) {
+	inCluster(t, 33, node.DefaultConfig(), func(c *cluster) {
+		procs, ctx := c.bootstrap(3, 1), c.t.Context()
+		keys := c.putMany(10)
+		c.purge(procs[0])
+		results, _ := procs[0].store.Deeds()
+		ballot := node.Ballot{Epoch: 1<<62 + 1, Owner: ring.ID{1}}
+		for i, p := range procs {
+			for k := range results {
+				r := &results[k]
+				r.Settled, r.Filled, r.Lineage = ballot, ballot, node.Lineage{Forced: 1 << 62, By: ballot.Owner, Since: 1}
+				if i == len(procs)-1 {
+					r.Filled = node.Ballot{}
+				}
+			}
+			_, err := p.Grant(ctx, node.Member{}, ballot, []ring.Arc{ring.FullArc()})
+			if err := errors.Join(err, p.Settle(ctx, node.Member{}, results)); err != nil {
+				c.t.Fatal(err)
+			}
+		}
+		time.Sleep(2 * c.cfg.RepairInterval)
+		c.converge(time.Minute)
+		c.wantAll(keys)
 		if n := c.outdated.Load(); n > 0 {
 			t.Errorf("%d reports of an outdated disk, although no server has restarted", n)
 		}

@@ -110,6 +110,7 @@ func (s sides) update(r *runner) {
 // the replicas that have left a peer on the candidate's side.
 func (c *offlineCheck) forcing(candidate *Host, e forced.Election) {
 	r, arcs := c.r, slices.Concat(e.Continued, e.Reopened)
+	r.returned.forcing(candidate, e)
 	c.forced = append(c.forced, arcs...)
 	c.sides.update(r)
 	side := r.side(candidate)

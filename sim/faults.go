@@ -22,6 +22,9 @@ type faultState struct {
 	ends       []*func() // of all that is under way
 	unbearable int       // faults under way that suspend Checks.Serves
 
+	starved       []*starvation
+	slowElections []*injection
+
 	corruptions []func() // inject the corrupt blocks that wait for a recovery
 }
 

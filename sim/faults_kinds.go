@@ -82,6 +82,8 @@ func faultKinds() []faultKind {
 			missed: "the server was missing or had no records, or the block still waited for a crash or start",
 		},
 		{name: faultReject, start: (*runner).reject, servers: someServers, fields: "crash-after", bearable: true, spares: 1, missed: tooFew},
+		{name: faultStarve, start: (*runner).starve, servers: someServers, needsProcess: true},
+		{name: faultSlowElection, start: (*runner).slowElections, validate: validateSlowElection, needsData: true},
 	}
 }
 
@@ -141,6 +143,12 @@ func validateScramble(v *validator, path string, f Fault, _ Scenario) {
 func validateDowngrade(v *validator, path string, _ Fault, s Scenario) {
 	if !s.hasData() {
 		v.bad(path, "a downgrade has no effect unless the servers store records")
+	}
+}
+
+func validateSlowElection(v *validator, path string, _ Fault, s Scenario) {
+	if s.Node.ForgetDead == 0 {
+		v.bad(path, "no election is forced unless node.forget-dead or node.peer-to-peer is set")
 	}
 }
 

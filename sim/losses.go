@@ -8,6 +8,8 @@ import (
 
 	"github.com/chordkv/chord/internal/contract/forced"
 	"github.com/chordkv/chord/internal/setaside"
+	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/ring"
 )
 
 // Real peers spread their record of possible losses by RPCs. Simulated ones share a single record, and run the same
@@ -48,4 +50,30 @@ func (c *returnedCheck) lossesCleared() {
 	c.r.inspectKeys(func(key string) {
 		c.r.checker.report(checkReturned, fmt.Sprintf("%q: the ring lacks the last acknowledged value, but no longer reports a possible loss", key))
 	})
+}
+
+// forcing is Options.forcing. A key range may start empty while its records are away, but never because the peers have
+// set all of them aside.
+func (c *returnedCheck) forcing(candidate *Host, e forced.Election) {
+	for _, arc := range e.Reopened {
+		var promises []node.Promise
+		for _, h := range c.r.w.hosts {
+			if h.generation > 0 { // A disk has not come back.
+				return
+			}
+			promises = append(promises, storedPromise(h, arc.Through))
+		}
+		current := func(d node.Promise) bool {
+			abandons := func(other node.Promise) bool { return other.Lineage.Abandons(d.Lineage.OrSince(d.Settled.Epoch)) }
+			return !d.Filled.IsZero() && !slices.ContainsFunc(promises, abandons)
+		}
+		if !slices.ContainsFunc(promises, current) {
+			c.r.checker.report(checkReturned, fmt.Sprintf("%s starts key range %v empty, because all its records are abandoned", candidate.addr, arc))
+		}
+	}
+}
+
+// outdated is node.Events.Outdated.
+func (c *returnedCheck) outdated(replica ring.Ref, arc ring.Arc) {
+	c.r.checker.report(checkReturned, fmt.Sprintf("%s is reported as an outdated disk for key range %v, although none was rolled back", replica.Addr, arc))
 }

@@ -136,6 +136,8 @@ var mutants = []mutant{
 	{node: "copy-swept", scenario: "offline-dropped", seed: 51, check: "FullCopy"},
 	{node: "half-outranks", scenario: "offline-rivals", seed: 1, check: "QuorumKept"},
 	{node: "survivors-last", scenario: "offline-interrupted", seed: 1, check: "QuorumKept"},
+	{node: "result-unbacked", scenario: "offline-overtaken", seed: 8, check: "Returned"},
+	{replay: "exchange-never", scenario: "offline-morning", seed: 1, check: "Exchanged"},
 	{node: "returned-outranks", scenario: "offline-returned", seed: 1, check: "QuorumKept"},
 	{node: "offline-refusals-trusted", scenario: "offline-firewall", seed: 1, check: "QuorumKept"},
 	{node: "ack-early", scenario: "offline-rough", seed: 1, check: "QuorumKept"}, // the ring's version falls

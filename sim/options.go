@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/contract/forced"
+	"github.com/chordkv/chord/internal/contract/lateness"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 )
@@ -94,6 +95,9 @@ type Options struct {
 	keepsTime    bool
 	settingAside func(*Host)                  // if not nil, called when a peer sets abandoned records aside
 	forcing      func(*Host, forced.Election) // if not nil, called before a peer stores a forced election
+	electing     func(*Host)                  // if not nil, called after forcing, and again when the result is stored; may block
+
+	lateness func(*Host) lateness.Signal // nil unless servers can be starved
 
 	lossesCleared func() // if not nil, called when peers have confirmed the replays for all forced elections
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/contract/lateness"
 	"github.com/chordkv/chord/internal/observe/proof"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
@@ -124,6 +125,12 @@ func newRunner(s Scenario, observer Observer) (*runner, error) {
 		o.corrupted = r.corruptionFound
 	}
 	o.keepsTime = s.Node.PeerToPeer && s.hasData() && s.hasFault(FaultClock)
+	if s.hasFault(faultStarve) {
+		o.lateness = func(h *Host) lateness.Signal { return hostLateness{r, h} }
+	}
+	if s.hasFault(faultSlowElection) {
+		o.electing = r.delayCandidate
+	}
 	if s.Zones {
 		o.Zones = s.Groups
 	}
@@ -139,6 +146,7 @@ func newRunner(s Scenario, observer Observer) (*runner, error) {
 	if s.promisesReturn() {
 		r.returned = &returnedCheck{r: r, keys: make(map[string]*forkedKey)}
 		events.Notes, o.applying, o.lossesCleared = r.returned.notes(), r.returned.applying, r.returned.lossesCleared
+		o.forcing, events.Outdated = r.returned.forcing, r.returned.outdated
 	}
 	o.Events = func(*Host) *node.Events { return events }
 	if r.checker != nil {

@@ -335,6 +335,9 @@ const (
 	faultCorrupt   = "corrupt"   // a block of records becomes unreadable, which the server notices when it reads the block
 	faultDowngrade = "downgrade" // servers write data format 7, as in a ring that is being upgraded or downgraded
 
+	faultStarve       = "starve"        // servers are short of CPU, and run only in short bursts
+	faultSlowElection = "slow-election" // the candidates of forced elections stall for up to a minute
+
 	FaultRolling  = "rolling"  // servers restart in turn, each when the previous one reports that its replicas are in sync
 	FaultRollback = "rollback" // when the fault ends, servers restart with the disks that they had when it began
 

@@ -76,6 +76,15 @@ func (h *Host) installForcedHooks(p *node.Process) {
 			h.Go(func() { h.confirmReplays(replayer, server.Replays()) })
 		}
 	}
+	if delay, record := h.w.options.electing, hooks.Electing; delay != nil {
+		hooks.Electing = func(e forced.Election) {
+			if record != nil {
+				record(e)
+			}
+			delay(h)
+		}
+		hooks.Elected = func(forced.Election) { delay(h) }
+	}
 	server.SetForcedHooks(hooks)
 }
 

@@ -22,7 +22,7 @@ import (
 //
 // A scenario with nights has different variants: they have 2 to 12 servers, keep the workload, and vary the absences.
 // If they are peers, the variants with an odd seed work offline, and have additional outages and operations. Half of
-// those have wrong clocks, and half have departures.
+// those have wrong clocks, and half have departures. Every third variant has slow candidates, and may starve peers.
 //
 // Some bugs appear only when one kind of fault is frequent and another is absent. Running a fixed scenario with many
 // seeds would miss those bugs (Groce et al., "Swarm testing", ISSTA 2012).
@@ -37,6 +37,9 @@ func Swarm(s Scenario, seed uint64) Scenario {
 		s.drawPeers(r)
 		if seed%2 == 1 && s.Node.PeerToPeer && s.Node.ForgetDead > 0 {
 			s.drawOffline(NewRand(seed, "swarm-offline", 0))
+		}
+		if seed%3 == 1 && s.Node.ForgetDead > 0 {
+			s.drawSlowPeers(NewRand(seed, "swarm-slow", 0))
 		}
 		return s
 	}

@@ -36,3 +36,11 @@ func (s *Scenario) drawPeers(r *Rand) {
 		}
 	}
 }
+
+// drawSlowPeers slows the candidates of forced elections down. In half of the variants, it also starves some peers once.
+func (s *Scenario) drawSlowPeers(r *Rand) {
+	s.Faults = append(s.Faults, Fault{Kind: faultSlowElection})
+	if r.chance(0.5) {
+		s.Faults = append(s.Faults, Fault{Kind: faultStarve, At: stretched(r, s.Duration/4), For: stretched(r, s.Duration/6), Count: 1 + r.IntN(s.Nodes)})
+	}
+}

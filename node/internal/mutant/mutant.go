@@ -85,8 +85,12 @@ const (
 	EmptyCopyKept
 	// SurvivorsLast: with Config.WorkOffline, the candidate of a forced election stores its result before the old replicas.
 	SurvivorsLast
+	// ResultUnbacked: that candidate sends its result to the old replicas before any server has stored its records.
+	ResultUnbacked
 	// PromiseIgnored: a replica accepts an owner's reads and writes although it has promised a newer ballot.
 	PromiseIgnored
+	// RetiredReported: a replica that has set its records aside is reported as an outdated disk.
+	RetiredReported
 	// PromiseForgotten: a server forgets its whole promise for a key range when it drops the range's records.
 	PromiseForgotten
 	// GroupForgotten: a server forgets the replica set of a key range when it drops the range's records.

@@ -94,7 +94,7 @@ func (e *Election) noQuorumError(span *Span) error {
 				errs = append(errs, v.err)
 			} else if v.Is(m) && span.outdated(v) {
 				errs = append(errs, fmt.Errorf("%s: %w", m.Addr, errOutdated))
-				e.Node.owner.reportOutdated(m, span.Arc)
+				e.Node.owner.reportOutdated(m, span.Arc, *span.latestHolding(v))
 			}
 		}
 	}

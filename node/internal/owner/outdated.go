@@ -1,6 +1,7 @@
 package owner
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -29,7 +30,7 @@ import (
 //     Otherwise a deposed owner could regain a majority through the forgotten promise (mutant RefillUnconfirmed).
 
 // errOutdated is why an outdated replica does not count toward a quorum.
-var errOutdated = errlike.New(kv.ErrNotFilled, "the replica has started from an outdated disk snapshot, and counts again once the other replicas have refilled it")
+var errOutdated = errlike.New(kv.ErrNotFilled, "the replica has started from an outdated disk snapshot or has set its records aside, and counts again once the other replicas have refilled it")
 
 // outdates reports whether a promise proves that the disk of replica m was rolled back, given m's own promise. It does
 // not apply to a server that has left the replica set. Such a server drops its records on purpose, although
@@ -168,9 +169,8 @@ func (o *Owner) isOutdated(m kv.Member, holdings []kv.Holding) bool {
 // checkRefill returns errOutdated unless an outdated replica may be refilled. The replica may have forgotten its
 // promise to a newer owner, so at least half of the replicas must confirm this server's ballot without being outdated.
 // Half is enough, because any half of the replicas overlaps the majority that a newer owner would have needed.
-func (rng *Range) checkRefill(ctx context.Context, outdated kv.Member) error {
+func (rng *Range) checkRefill(ctx context.Context) error {
 	o := rng.Node.owner
-	o.reportOutdated(outdated, rng.Arc)
 	confirmed := rng.countOthers(func(m kv.Member) error {
 		resp, err := o.replica.CallGrant(ctx, m, kv.Ballot{}, []ring.Arc{rng.Arc})
 		superseded := slices.ContainsFunc(resp.Holdings, func(h kv.Holding) bool { return h.Deed.Promised.Newer(rng.Ballot) })
@@ -185,19 +185,25 @@ func (rng *Range) checkRefill(ctx context.Context, outdated kv.Member) error {
 	return nil
 }
 
-func (o *Owner) reportOutdated(m kv.Member, arc ring.Arc) {
-	if o.Events.Outdated != nil {
+// reportOutdated calls Events.Outdated, unless the replica has given up its records, after a forced election or a change
+// of the set that this server has missed. It counts as outdated too, but its disk is fine (mutant RetiredReported).
+func (o *Owner) reportOutdated(m kv.Member, arc ring.Arc, holdings ...kv.Holding) {
+	retired := slices.ContainsFunc(holdings, func(h kv.Holding) bool {
+		return h.Deed.Filled.IsZero() && !h.Deed.Settled.IsZero() && !mutant.RetiredReported.On()
+	})
+	if o.Events.Outdated != nil && !retired {
 		o.Events.Outdated(kv.RefOf(m), arc)
 	}
 }
 
 // outdated reports whether a voter's disk was rolled back, according to the newest promise for the span.
 func (span *Span) outdated(v *Voter) bool {
-	h := span.holdingFrom(v.granted)
-	if h == nil {
-		h = span.holdingFrom(v.Seen)
-	}
+	h := span.latestHolding(v)
 	return h != nil && outdates(&span.newest, v.Member, &h.Deed) && !mutant.OutdatedVotes.On()
+}
+
+func (span *Span) latestHolding(v *Voter) *kv.Holding {
+	return cmp.Or(span.holdingFrom(v.granted), span.holdingFrom(v.Seen))
 }
 
 // halfUpToDate reports whether at least half of a replica set has responded and is not outdated. Every majority

@@ -39,7 +39,8 @@ func (n *Node) syncReplica(ctx context.Context, rng *Range, m kv.Member, progres
 		told = told && h.Deed.Settled == rng.Ballot && (h.Deed.Over() || !over)
 	}
 	if o.isOutdated(m, granted.Holdings) {
-		if err := rng.checkRefill(ctx, m); err != nil {
+		o.reportOutdated(m, rng.Arc, granted.Holdings...)
+		if err := rng.checkRefill(ctx); err != nil {
 			return fmt.Errorf("%s: %w", m.Addr, err)
 		}
 	}
