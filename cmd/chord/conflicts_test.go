@@ -153,6 +153,40 @@ func TestDiscardingConflicts(t *testing.T) {
 	})
 }
 
+// A discard takes fewer round trips than a copy, so it would overtake the copy of a long list of conflicts.
+func TestDiscardWaitsForTheCopy(t *testing.T) {
+	testtier.FullOnly(t)
+	memnet.Bubble(t, func(t *testing.T) {
+		const many = 200
+		r, puts := startPeers(t, 3), "mput"
+		for i := range many {
+			puts += fmt.Sprintf(" key%d=value", i)
+		}
+		keeper := r.peers[2]
+		there := " --server " + keeper.cfg.Listen
+		memnet.Connect(memnet.Link{Down: true}, keeper.Host, r.peers[0].Host)
+		memnet.Connect(memnet.Link{Down: true}, keeper.Host, r.peers[1].Host)
+		time.Sleep(20 * time.Second)
+		r.offline(0, "", puts+there)
+		time.Sleep(time.Second)
+		r.run(0, time.Minute, "", puts)
+		memnet.Connect(memnet.Link{Delay: 50 * time.Millisecond}, keeper.Host, r.peers[0].Host)
+		memnet.Connect(memnet.Link{Delay: 50 * time.Millisecond}, keeper.Host, r.peers[1].Host)
+		listed := 0
+		for end := time.Now().Add(time.Minute); listed == 0 && time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
+			listed = len(r.conflicts(""))
+		}
+		if listed == 0 || listed > many/2 {
+			t.Fatalf("%d conflicts are listed, want the beginning of the copy", listed)
+		}
+		r.run(0, time.Minute, "", "recover --discard-set-aside --yes"+there)
+		time.Sleep(time.Minute)
+		if found := r.conflicts(""); len(found) > 0 {
+			t.Errorf("%d conflicts have outlasted their discard", len(found))
+		}
+	})
+}
+
 // A large conflict stays listed after its expiry.
 func TestExpiredConflictIsNotRestored(t *testing.T) {
 	testtier.FullOnly(t)

@@ -37,7 +37,7 @@ func (r *Replica) shareAlways(ctx context.Context, client func() (*rpc.Client, e
 		waited += time.Second
 		n := r.Data.Aside.Conflicts()
 		due := n != seen && waited >= took || waited >= max(shareInterval, 10*took)
-		if n == 0 || !due || !r.Core.Ready() || r.OfflineStatus().Active {
+		if n == 0 || !due || !r.Core.Ready() || r.OfflineStatus().Active || conflict.SharedNever.On() {
 			continue
 		}
 		began := time.Now()
@@ -68,7 +68,7 @@ func (r *Replica) shareConflicts(ctx context.Context, client func() (*rpc.Client
 			tasks.Go(func() error {
 				kept := conflict.Of(&values[i], r.Local.Identity.Process)
 				stored, discarded, err := kept.State(ctx, c)
-				if drop[i] = discarded; discarded {
+				if drop[i] = discarded && !conflict.DiscardUnnoticed.On(); drop[i] {
 					return kept.Discard(ctx, c) // The client may have failed before it had deleted the value.
 				}
 				if err != nil || stored || kept.Expired() {
@@ -132,7 +132,7 @@ func resultOf(r *node.Record) node.Result {
 func (r *Replica) CheckConflictsShared(ctx context.Context, client func() (*rpc.Client, error)) error {
 	const refusal = `this server has conflicts, and cannot confirm that the ring has them too (%v); ` +
 		`try again later, or run "chord export --set-aside" and "chord recover --discard-set-aside" first`
-	if r.keeper.Status().Conflicts == 0 {
+	if r.keeper.Status().Conflicts == 0 || conflict.LeaveUnchecked.On() {
 		return nil
 	}
 	strays, err := r.shareConflicts(ctx, client)
@@ -167,7 +167,7 @@ func (d discarder) Discard() (int64, error) {
 		return nil
 	})
 	n, err := d.Keeper.Discard()
-	if err == nil && len(shared) > 0 {
+	if err == nil && len(shared) > 0 && !conflict.DiscardLocal.On() {
 		if err := d.withdraw(shared); err != nil {
 			r.Log.Warn().Err(err).Msg(`the ring still has conflicts that this peer has discarded; "chord conflicts" lists them`)
 		}
@@ -177,8 +177,10 @@ func (d discarder) Discard() (int64, error) {
 
 func (d discarder) withdraw(shared []*conflict.Conflict) error {
 	// A round that is under way may still store these conflicts. Acquire fails only if its context ends.
-	_ = d.replica.sharing.Acquire(context.Background(), 1)
-	defer d.replica.sharing.Release(1)
+	if !conflict.DiscardDuringCopy.On() {
+		_ = d.replica.sharing.Acquire(context.Background(), 1)
+		defer d.replica.sharing.Release(1)
+	}
 	c, err := d.client()
 	if err != nil {
 		return err
