@@ -54,6 +54,14 @@ func (p *Process) strikeOff(ctx context.Context) {
 	}
 }
 
+// Departed returns the addresses of the peers that have left for good.
+func (i internals) Departed() []string {
+	if i.p.owner == nil {
+		return nil
+	}
+	return i.p.owner.Departed()
+}
+
 // updateRoster makes one attempt to store this peer's address and state.
 func (p *Process) updateRoster(ctx context.Context, key []byte, left bool, do func(context.Context, Op) (Result, error)) error {
 	ctx, cancel := p.env.Runtime.WithTimeout(ctx, p.env.Config.ReplicaTimeout)

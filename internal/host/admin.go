@@ -121,6 +121,7 @@ func (p *process) newWitness(log *eventlog.Log, m *rpc.Metrics) *dash.Witness {
 		Log: log, Now: p.local.Now, Activity: p.activity,
 		Status:   func() *chordv1.StatusResponse { return p.server.Status() },
 		Repaired: p.counted.CopiedBytes,
+		Departed: func() []string { return p.core.Internal(contract.InModule{}).Departed() },
 		Static: func(o *chordv1.ObserveResponse) {
 			sizes := p.upgrade.Limits().Shared(p.upgrade.Step())
 			o.MaxKeyBytes, o.MaxValueBytes = uint32(sizes.Key), uint32(sizes.Value)

@@ -21,7 +21,8 @@ func watched(t *testing.T, answer *chordv1.ObserveResponse) *Dashboard {
 	t.Helper()
 	self, other := node.Identity{Process: [16]byte{1}, VNodes: 1}, node.Identity{Process: [16]byte{2}, VNodes: 1}
 	w := NewWitness(WitnessOptions{
-		Log: eventlog.New(self.String(), time.Now), Now: time.Now,
+		Departed: func() []string { return nil },
+		Log:      eventlog.New(self.String(), time.Now), Now: time.Now,
 		Status: func() *chordv1.StatusResponse {
 			return &chordv1.StatusResponse{Process: self.Process[:], Addr: "self:1"}
 		},

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/chordkv/chord/internal/activity"
 	"github.com/chordkv/chord/internal/base/pace"
 	"github.com/chordkv/chord/internal/observe/eventlog"
@@ -38,6 +40,7 @@ type WitnessOptions struct {
 	Status   func() *chordv1.StatusResponse
 	Repaired func() float64                 // bytes that repairs have copied
 	Static   func(*chordv1.ObserveResponse) // sets what the Witness does not know itself
+	Departed func() []string                // the addresses of the peers that have left for good, whether or not gossip has said so
 	Activity *activity.Tracker
 }
 
@@ -53,6 +56,7 @@ type Witness struct {
 	work     *work                            // at the last sample
 	left     int64                            // records to repair then
 	progress time.Time
+	departed []string
 }
 
 // NewWitness returns a Witness that has seen nothing.
@@ -70,10 +74,17 @@ func (w *Witness) Run(ctx context.Context) {
 
 // sample remembers what the process has done since the last time.
 func (w *Witness) sample() {
-	status, now := w.o.Status(), w.o.Now()
+	status, now, departed := w.o.Status(), w.o.Now(), w.o.Departed()
 	done := &work{at: now, operations: w.o.Activity.Totals(), repaired: w.o.Repaired()}
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.departed = departed
+	for id, a := range w.known {
+		if a.State != string(eventlog.Alive) && a.State != string(eventlog.Left) && slices.Contains(departed, a.Addr) {
+			w.known[id] = proto.CloneOf(a) // Responses in flight refer to the original.
+			w.known[id].State = string(eventlog.Left)
+		}
+	}
 	r := status.GetRepair()
 	if r.GetLeft() < w.left || r.GetLeft() == 0 && r.GetBehind() == 0 {
 		w.progress = now
@@ -173,6 +184,9 @@ func (w *Witness) Observe(request *chordv1.ObserveRequest) *chordv1.ObserveRespo
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.forget(now)
+	m.Troubles = slices.DeleteFunc(m.Troubles, func(t *chordv1.Trouble) bool {
+		return t.Kind == string(eventlog.Unreachable) && slices.Contains(w.departed, t.Addr)
+	})
 	m.RepairProgressMs = w.progress.UnixMilli()
 	if len(w.samples) > 0 {
 		m.FreeBytesHourAgo = w.samples[0].FreeBytes

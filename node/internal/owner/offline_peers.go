@@ -2,6 +2,7 @@ package owner
 
 import (
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/chordkv/chord/node/internal/mutant"
@@ -107,6 +108,17 @@ func (o *Owner) keepsCopy(current *kv.Promise) bool {
 // copy (mutant EmptyCopyKept).
 func (o *Owner) servesEmpty(own *kv.Promise) bool {
 	return o.Config.WorkOffline && !own.Filled.IsZero() && !mutant.EmptyCopyKept.On()
+}
+
+// Departed returns the addresses of the peers that have left for good, according to this server's replica of the Roster.
+func (o *Owner) Departed() (addrs []string) {
+	roster := o.storedRoster()
+	for _, id := range slices.Sorted(maps.Keys(roster)) {
+		if roster[id].Left {
+			addrs = append(addrs, roster[id].Addrs...)
+		}
+	}
+	return addrs
 }
 
 // LacksKeys reports whether a virtual node of this server is still trying to win some of its keys.
