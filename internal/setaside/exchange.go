@@ -43,7 +43,7 @@ func (o *Offline) leavesToSource(loser, winner *node.Record) bool {
 		return !borrowedKept.on()
 	}
 	copied := forced.IsOffline(loser.Version) && loser.Version.Origin != o.Copy.Origin()
-	return copied && forced.MayHaveForgotten(winner, loser.Version) && !staleCopyKept.on()
+	return copied && (forced.MayHaveForgotten(winner, loser.Version) || copyLoserDropped.on()) && !staleCopyKept.on()
 }
 
 const (
@@ -106,7 +106,9 @@ func (o *Offline) lendRecords(keys [][]byte) (a forced.BorrowResponse) {
 		at := o.replayer.server.Placement().Of(key)
 		record, own, err := o.newest(at, key)
 		record.Place, record.Key = at, key
-		record = o.shown(record, own) // The newest version of a chunked value may lack blocks.
+		if !unreadableLent.on() {
+			record = o.shown(record, own) // The newest version of a chunked value may lack blocks.
+		}
 		if size += record.Size(); size > lentBytes && a.Answered > 0 {
 			break
 		}

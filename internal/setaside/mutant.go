@@ -88,4 +88,10 @@ const (
 	owedDropped
 	// manifestUnbacked: a peer adopts a manifest without its blocks.
 	manifestUnbacked
+	// borrowedUnreplayed: the copy of another replica's record is not replayed after a forced election.
+	borrowedUnreplayed
+	// copyLoserDropped: the copy of an offline write is never kept as a conflict.
+	copyLoserDropped
+	// unreadableLent: a peer lends the newest version of a chunked value, although it lacks its blocks.
+	unreadableLent
 )

@@ -17,7 +17,7 @@ var mutantNames = []string{
 	"overwritten-blocks-kept", "answer-forgotten", "waiting-unlisted", "replaced-dropped",
 	"future-kept", "future-shared", "expiry-uncorrected", "correction-unsaved",
 	"exchange-never", "exchange-loser-dropped", "borrowed-kept", "stale-copy-kept", "borrowed-replayed",
-	"owed-dropped", "manifest-unbacked",
+	"owed-dropped", "manifest-unbacked", "borrowed-unreplayed", "copy-loser-dropped", "unreadable-lent",
 }
 
 var activeMutant atomic.Uint32

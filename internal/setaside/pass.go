@@ -209,7 +209,7 @@ func (p *pass) decide(d *decisions, e entry, current *node.Record) (err error) {
 
 // neverCommitted reports whether an entry that is newer than the ring's record is the copy of a failed write; see exchange.go.
 func (p *pass) neverCommitted(e *entry) bool {
-	return p.offline != nil && e.Request == borrowed && !p.offline.Copy.Forced(e.Place) && !borrowedReplayed.on()
+	return p.offline != nil && e.Request == borrowed && (!p.offline.Copy.Forced(e.Place) || borrowedUnreplayed.on()) && !borrowedReplayed.on()
 }
 
 // continuesUpload reports whether an upload record must keep its version, because its upload may still be running.

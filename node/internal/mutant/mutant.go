@@ -357,6 +357,8 @@ const (
 	DepartedCounted
 	// AliasesCounted: each former address of a peer counts in that majority.
 	AliasesCounted
+	// SilentUncounted: a peer that does not respond no longer counts in that majority.
+	SilentUncounted
 	// DepartureUnheard: a peer that has left is a silent neighbor for those that have missed its announcement.
 	DepartureUnheard
 	// RefillBlocksPurge: an owner purges no new tombstones in a key range while it fills the next owner.

@@ -100,7 +100,7 @@ func (r Roster) reachesMost(self ring.ID, known []string, responses []response) 
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(silent)) {
-		if counts(name) {
+		if counts(name) && !mutant.SilentUncounted.On() {
 			lead--
 		}
 	}
