@@ -12,6 +12,7 @@ type faultKind struct {
 	validate func(v *validator, path string, f Fault, s Scenario) // checks those fields; may be nil
 
 	instant   bool // has no duration, and reports its own events
+	momentary bool // without Fault.For, its Episode has no duration, instead of lasting to the end of the run
 	ownEvents bool // the affected servers report the start and the end
 	crashes   bool // crashes servers, so Scenario.Crash applies
 	bearable  bool // Checks.Serves applies meanwhile; the other kinds can delay a request without limit
@@ -62,7 +63,7 @@ func faultKinds() []faultKind {
 		{name: FaultPause, start: (*runner).pause, servers: someServers, bearable: true, needsProcess: true},
 		{
 			name: FaultCrash, start: (*runner).crashHosts, servers: someServers, fields: "return", validate: validateCrash,
-			ownEvents: true, crashes: true, bearable: true, needsProcess: true,
+			momentary: true, ownEvents: true, crashes: true, bearable: true, needsProcess: true,
 		},
 		{name: FaultClock, start: (*runner).setClocks, servers: anyServers, fields: "offset drift", validate: validateClock},
 		{name: FaultStall, start: (*runner).stall, servers: someServers, validate: validateStall},
@@ -71,7 +72,7 @@ func faultKinds() []faultKind {
 			name: FaultScramble, start: (*runner).scramble, fields: "shape", validate: validateScramble, instant: true, missed: tooFew,
 			effective: func(r *runner, _ Fault, _ int) bool { return r.oracle.Len() > 1 },
 		},
-		{name: FaultRolling, start: (*runner).rollingRestart, servers: anyServers, fields: "return", validate: validateRolling},
+		{name: FaultRolling, start: (*runner).rollingRestart, servers: anyServers, fields: "return", validate: validateRolling, momentary: true},
 		{
 			name: FaultRollback, start: (*runner).rollBack, servers: someServers, crashes: true, deferred: true,
 			missed: "the server was missing or down, or the guarantees do not cover its rollback",

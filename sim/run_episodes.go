@@ -16,7 +16,7 @@ func (r *runner) addEpisode(kind string, begin, end time.Duration) {
 // addFaultEpisode records an occurrence of a fault that has taken effect.
 func (r *runner) addFaultEpisode(f Fault, began time.Duration) {
 	length := f.For
-	if length == 0 && !f.kind().instant && f.Kind != FaultCrash && f.Kind != FaultRolling {
+	if kind := f.kind(); length == 0 && !kind.instant && !kind.momentary {
 		length = r.s.Duration
 	}
 	r.addEpisode(f.Kind, began, began+length)
