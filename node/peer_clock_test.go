@@ -376,6 +376,32 @@ func TestTieShortensNoTTL(t *testing.T) {
 	})
 }
 
+// By a slow clock, the values that have expired lately look as if they had been removed too soon.
+func TestSlowClockLeavesExpiredKeysUsable(t *testing.T) {
+	const slow = 2 * time.Hour
+	for _, state := range []string{"tie", "offline", "alone"} {
+		inTimedSplit(t, 2, func(s *split) {
+			s.must(withTTL(plainPut("brief", "x"), time.Second))
+			time.Sleep(time.Minute)
+			switch state {
+			case "tie":
+				s.restartAll(time.Second, 0, -slow)
+			case "offline":
+				s.bootAlone(-slow, 0)
+			case "alone":
+				s.handOffAll()
+				s.kill(s.procs[0])
+				s.noError(s.boot(0, -slow, 0).Create())
+				time.Sleep(giveUpTime)
+			}
+			offline := state == "offline"
+			s.want("brief", "", offline)
+			s.must(plainPut("brief", "again"))
+			s.want("brief", "again", offline)
+		})
+	}
+}
+
 // A peer that returns with a wrong clock learns the time on which both clocks had agreed.
 func TestTieKeepsTheTimeOfTheMajority(t *testing.T) {
 	for _, ahead := range []time.Duration{time.Hour, -time.Hour} {

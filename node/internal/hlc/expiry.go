@@ -78,6 +78,22 @@ func (c *Clock) Earliest() time.Time { return c.Runtime.Now().Add(c.bounds().ear
 // ExpiredAt returns the time up to which TTLs have expired at a Version.Time, in Unix milliseconds.
 func (c *Clock) ExpiredAt(t uint64) int64 { return int64(t>>16) + c.bounds().earliest.Milliseconds() }
 
+// MayHavePassed is like Passed, but also reports true on a peer that cannot rule it out without a majority of clocks. The
+// lower bound may then be that of a slow clock.
+func (c *Clock) MayHavePassed(millis int64) bool {
+	if c.Passed(millis) {
+		return true
+	}
+	k, ok := c.Runtime.(*Timekeeper)
+	if !ok {
+		return false
+	}
+	estimate := k.found.Load()
+	upper := max(estimate.bounds.latest, 0) // The peer's own time has not gone back.
+	disputed := !estimate.bounds.agreed && upper > estimate.bounds.earliest
+	return estimate.doubted || disputed && millis <= k.Now().Add(upper).UnixMilli()
+}
+
 // SurelyExpired returns the time before which expired values may be removed, in Unix milliseconds. They have then also
 // expired on every server whose clock is within the tolerated skew. The error is that of Known.
 func (c *Clock) SurelyExpired() (int64, error) {
