@@ -120,8 +120,8 @@ var mutants = []mutant{
 	{replay: "versions-renewed", scenario: "returning-peers", seed: 6, check: "Returned"},
 	{replay: "tombstones-skipped", scenario: "returning-peers", seed: 6, check: "Returned"},
 	{replay: "losers-dropped", scenario: "returning-peers", seed: 6, check: "Returned"},
-	{replay: "pending-confirmed", scenario: "returning-peers", seed: 122, check: "Returned"},
-	{node: "rejoined-unchecked", scenario: "returning-peers", seed: 122, check: "Returned"},
+	{replay: "pending-confirmed", scenario: "returning-peers", seed: 148, check: "Returned"},
+	{node: "rejoined-unchecked", scenario: "returning-peers", seed: 259, check: "Returned"},
 
 	// Peers that work offline. The tests of package node detect the remaining rules.
 	{replay: "offline-unreplayed", scenario: "offline-flapping", seed: 1, check: sim.CheckHeal},
@@ -130,10 +130,10 @@ var mutants = []mutant{
 	{replay: "displaced-dropped", scenario: "offline-flapping", seed: 1, check: "Returned"},
 	{replay: "offline-unread", scenario: "offline-flapping", seed: 1, check: "OwnWrites"},
 	{replay: "offline-bypassed", scenario: "offline-flapping", seed: 1, check: "OwnWrites"},
-	{replay: "offline-dropped-early", scenario: "offline-flapping", seed: 1, check: "OwnWrites"},
+	{replay: "offline-dropped-early", scenario: "offline-flapping", seed: 10, check: "OwnWrites"},
 	{node: "empty-copy-kept", scenario: "offline-empty", seed: 1, check: sim.CheckHeal},
 	{node: "offline-unfilled", scenario: "offline-firewall", seed: 1, check: "Offline"},
-	{node: "copy-swept", scenario: "offline-dropped", seed: 51, check: "FullCopy"},
+	{node: "copy-swept", scenario: "offline-dropped", seed: 76, check: "FullCopy"},
 	{node: "half-outranks", scenario: "offline-rivals", seed: 1, check: "QuorumKept"},
 	{node: "survivors-last", scenario: "offline-interrupted", seed: 1, check: "QuorumKept"},
 	{node: "result-unbacked", scenario: "offline-overtaken", seed: 8, check: "Returned"},
