@@ -153,36 +153,40 @@ func TestDiscardingConflicts(t *testing.T) {
 	})
 }
 
-// A discard takes fewer round trips than a copy, so it would overtake the copy of a long list of conflicts.
+// The small deletes of a discard would overtake the value of a conflict on a slow link, and its header would follow them.
 func TestDiscardWaitsForTheCopy(t *testing.T) {
 	testtier.FullOnly(t)
 	memnet.Bubble(t, func(t *testing.T) {
-		const many = 200
-		r, puts := startPeers(t, 3), "mput"
-		for i := range many {
-			puts += fmt.Sprintf(" key%d=value", i)
-		}
-		keeper := r.peers[2]
+		r := startPeers(t, 3)
+		keeper, noise := r.peers[2], make([]byte, 128<<10)
+		_, _ = rand.Read(noise)
 		there := " --server " + keeper.cfg.Listen
-		memnet.Connect(memnet.Link{Down: true}, keeper.Host, r.peers[0].Host)
-		memnet.Connect(memnet.Link{Down: true}, keeper.Host, r.peers[1].Host)
-		time.Sleep(20 * time.Second)
-		r.offline(0, "", puts+there)
-		time.Sleep(time.Second)
-		r.run(0, time.Minute, "", puts)
-		memnet.Connect(memnet.Link{Delay: 50 * time.Millisecond}, keeper.Host, r.peers[0].Host)
-		memnet.Connect(memnet.Link{Delay: 50 * time.Millisecond}, keeper.Host, r.peers[1].Host)
-		listed := 0
-		for end := time.Now().Add(time.Minute); listed == 0 && time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
-			listed = len(r.conflicts(""))
+		connect := func(link memnet.Link) {
+			memnet.Connect(link, keeper.Host, r.peers[0].Host)
+			memnet.Connect(link, keeper.Host, r.peers[1].Host)
 		}
-		if listed == 0 || listed > many/2 {
-			t.Fatalf("%d conflicts are listed, want the beginning of the copy", listed)
+		connect(memnet.Link{Down: true})
+		time.Sleep(20 * time.Second)
+		r.offline(0, string(noise), "put key -"+there)
+		time.Sleep(time.Second)
+		r.run(0, time.Second, "", "put key newer")
+		connect(memnet.Link{Rate: 4e5, Queue: 100 * time.Millisecond})
+		for end := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
+			if got, _ := r.run(0, time.Minute, "", "export --set-aside"+there); got != "" {
+				break
+			}
+			if time.Now().After(end) {
+				t.Fatal("the peer has found no conflict")
+			}
+		}
+		time.Sleep(1200 * time.Millisecond) // The copy begins within a second, and takes more than two.
+		if found := r.conflicts(""); len(found) > 0 {
+			t.Fatal("the copy has ended before the discard")
 		}
 		r.run(0, time.Minute, "", "recover --discard-set-aside --yes"+there)
-		time.Sleep(time.Minute)
+		time.Sleep(30 * time.Second)
 		if found := r.conflicts(""); len(found) > 0 {
-			t.Errorf("%d conflicts have outlasted their discard", len(found))
+			t.Error("the conflict has outlasted its discard")
 		}
 	})
 }

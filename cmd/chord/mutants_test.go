@@ -22,7 +22,8 @@ func TestMutants(t *testing.T) {
 		conflict.DiscardDuringCopy: "TestDiscardWaitsForTheCopy",
 	} {
 		t.Run(string(mutant), func(t *testing.T) {
-			run := exec.CommandContext(t.Context(), os.Args[0], "-test.run", "^"+test+"$")
+			// One run in five misses the race between a copy and its discard.
+			run := exec.CommandContext(t.Context(), os.Args[0], "-test.failfast", "-test.count=12", "-test.run", "^"+test+"$")
 			run.Env = append(os.Environ(), "CHORD_MUTANT="+string(mutant))
 			if out, err := run.CombinedOutput(); !bytes.Contains(out, []byte("--- FAIL: "+test)) {
 				t.Errorf("%s did not detect the mutant: %v\n%s", test, err, out)
