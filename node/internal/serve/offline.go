@@ -112,7 +112,7 @@ func (c localCopy) Others() []string { return c.ring.Known() }
 func (c localCopy) Visible(r kv.Record) kv.Record { return c.replica.Lapsed(r) }
 
 func (c localCopy) NextVersion(ctx context.Context, after kv.Version, previous uint64, op *kv.Op) (forced.Stamp, error) {
-	clock := c.replica.Clock
+	clock := &c.replica.Clock
 	unknown := clock.Known(c.Now()) // first, because the time may be confirmed at any moment
 	t, err := clock.Provisional(ctx, after.Time, previous)
 	if err == nil && op.TTL > 0 {
