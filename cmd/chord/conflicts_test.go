@@ -232,3 +232,33 @@ func TestWaitingFileInListings(t *testing.T) {
 		r.want("keys after the replay", got, "")
 	})
 }
+
+// The listing of a departed peer's conflicts may take longer than --timeout, which applies to each request.
+func TestExportHasManyConflictsOfDepartedPeer(t *testing.T) {
+	testtier.FullOnly(t)
+	memnet.Bubble(t, func(t *testing.T) {
+		const keys = 500
+		r := startPeers(t, 3)
+		mput := func(value string) (command string) {
+			for i := range keys {
+				command += fmt.Sprintf(" k%d=%s", i, value)
+			}
+			return "mput" + command
+		}
+		there := r.apart(func(there string) {
+			r.offline(0, "", mput("offline")+there)
+			time.Sleep(time.Second)
+			r.run(0, time.Minute, "", mput("ring"))
+		})
+		r.run(0, time.Minute, "", "leave --yes"+there)
+		r.peers[2].crash()
+		time.Sleep(time.Minute)
+		for _, p := range r.peers[:2] {
+			memnet.Connect(memnet.Link{Delay: 100 * time.Millisecond}, memnet.Clients, p.Host)
+		}
+		got, notes := r.run(0, 5*time.Minute, "", "export --set-aside --timeout 1s --server "+r.peers[0].cfg.Listen)
+		if n := strings.Count(got, "\n"); n != keys {
+			t.Errorf("exported %d of %d conflicts: %s", n, keys, notes)
+		}
+	})
+}

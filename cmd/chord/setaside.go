@@ -107,9 +107,8 @@ func (c setAsideClient) addOrphans(ctx context.Context, only func(key []byte) bo
 	if err != nil || !hello.PeerToPeer || !c.allValues {
 		return err
 	}
-	listing, cancel := context.WithTimeout(ctx, c.timeout)
-	defer cancel()
-	all, err := conflict.List(listing, c.client)
+	// Only each request has a timeout, because a long list can take much longer.
+	all, err := conflict.List(ctx, c.client)
 	if err != nil { // The server's own records need no quorum.
 		c.app.Note("The export has only this peer's records, because the ring's conflicts cannot be listed: %v", err)
 		return ctx.Err()
