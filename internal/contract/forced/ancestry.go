@@ -63,12 +63,13 @@ func Anchored(previous, next kv.History, election uint64) kv.History {
 
 // Shortened returns the History of a new tombstone, which a peer may keep for years. It retains every write whose
 // Version.Time is at least recent, because its request may still be retried. It also retains the write before those,
-// which ends the search for a request, and always retains the write of the deleted value. As in Anchored, the oldest
-// retained outcome carries the anchor.
+// which ends the search for a request, and always retains the write of the deleted value. It retains everything since
+// an offline write, whose author may be asleep while a copy is overwritten, and replays it later. As in Anchored, the
+// oldest retained outcome carries the anchor.
 func Shortened(h kv.History, recent, election uint64) kv.History {
 	anchor, found := anchorOf(h)
 	from := 0
-	for ; from+2 < h.Len() && h.At(from+1).Version.Time < recent; from++ {
+	for ; from+2 < h.Len() && h.At(from+1).Version.Time < recent && !IsOffline(h.At(from).Version); from++ {
 		if dropped := h.At(from).Version; dropped.Time < election && h.At(from+1).Version.Time >= election {
 			anchor, found = dropped, true
 		}

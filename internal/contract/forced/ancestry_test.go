@@ -60,3 +60,21 @@ func TestShortened(t *testing.T) {
 		}
 	}
 }
+
+// The author of an offline write may return long after a copy of it was overwritten and then deleted.
+func TestShortenedKeepsOfflineWrites(t *testing.T) {
+	var h kv.History
+	for i := range uint64(6) {
+		v := kv.Version{Time: i + 1, Origin: 1 << 60}
+		if i == 1 {
+			v.Origin = forced.OfflineOrigin(v.Origin)
+		}
+		h = h.With(kv.Outcome{Request: kv.RequestID{byte(i + 1)}, Version: v})
+	}
+	r := kv.Record{Version: h.At(5).Version, Tombstone: true, History: forced.Shortened(h, 6, 0)}
+	for i := range h.Len() {
+		if got, want := forced.Succeeds(&r, h.At(i).Version), i >= 1; got != want {
+			t.Errorf("the tombstone succeeds write %d: got %v, want %v", i, got, want)
+		}
+	}
+}
