@@ -51,12 +51,12 @@ func (m *batch) doPage(ctx context.Context) []node.Answer {
 		var failed []node.Op
 		now := time.Now()
 		for _, a := range latest {
-			key := string(m.ops[a.Index].Key)
+			op := m.ops[a.Index]
 			if a.Err == nil {
 				progressed = now
 			}
-			if last[key] == a.Index && m.mayRetry(a.Err) && !keys[key].final {
-				failed = append(failed, m.ops[a.Index])
+			if last[string(op.Key)] == a.Index && m.mayRetry(a.Err) && !keys[string(op.Key)].final {
+				failed = append(failed, op)
 			}
 		}
 		stalled := now.Sub(progressed) > max(min(progressed.Sub(began)/2, maxStall), minStall)
