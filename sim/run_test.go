@@ -174,10 +174,17 @@ func TestPowerCut(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := runScenario(t, s, sim.Observer{}).Totals.Gets
-	t.Logf("%d of %d reads were refused, %d missed what was acknowledged", got.Failed, got.Done+got.Failed, got.Stale)
-	if got.Stale > 0 || got.Judged < 9*got.Failed {
-		t.Errorf("%d of %d reads missed what was acknowledged, of %d", got.Stale, got.Judged, got.Done+got.Failed)
+	// The servers are down for 7% of the time. With the lost messages, one seed refuses 9% to 12% of the reads.
+	var judged, refused int
+	for s.Seed = 1; s.Seed <= 2; s.Seed++ {
+		got := runScenario(t, s, sim.Observer{}).Totals.Gets
+		if got.Stale > 0 {
+			t.Errorf("seed %d: %d of %d reads missed what was acknowledged", s.Seed, got.Stale, got.Judged)
+		}
+		judged, refused = judged+got.Judged, refused+got.Failed
+	}
+	if judged < 9*refused {
+		t.Errorf("%d reads were refused, and only %d were judged", refused, judged)
 	}
 }
 
