@@ -15,7 +15,8 @@ import (
 // faulty is the program with the tags faults and mutants, which does what a file says: see internal/host/faults/on.go.
 var faulty = sync.OnceValues(func() (string, error) {
 	path := filepath.Join(binDir, "chordd-faults")
-	cmd := exec.Command("go", "build", "-race=false", "-tags", "faults,mutants", "-o", path, "./cmd/chordd")
+	// With the commit stamped into it, this program would have another version than the one that build makes.
+	cmd := exec.Command("go", "build", "-race=false", "-buildvcs=false", "-tags", "faults,mutants", "-o", path, "./cmd/chordd")
 	cmd.Dir = filepath.Join("..", "..")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build chordd with faults: %w\n%s", err, out)
