@@ -92,6 +92,8 @@ func TestCrowdOfGoClients(t *testing.T) {
 // out what has happened, and the other operations must not take the server for dead.
 func TestStallUnderOverloadLeavesNoUnknownOutcome(t *testing.T) {
 	const perOp, clients, stalledWrites = 2 * time.Millisecond, 3, 20
+	// For the first timeout, the overload could be a burst, whose writes wait for as long as they can still finish.
+	const sustained = int64(7 * time.Second / perOp)
 	bubble(t, func(t *testing.T) {
 		var executed, retried, failed atomic.Int64
 		capacity := &doortest.Limited{PerOp: perOp}
@@ -99,7 +101,7 @@ func TestStallUnderOverloadLeavesNoUnknownOutcome(t *testing.T) {
 			n := executed.Add(1)
 			if op.Retry {
 				retried.Add(1)
-			} else if n > 2500 && n <= 2500+stalledWrites {
+			} else if n > sustained && n <= sustained+stalledWrites {
 				time.Sleep(2100 * time.Millisecond)
 			}
 			time.Sleep(capacity.Enqueue(1))

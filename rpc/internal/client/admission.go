@@ -75,7 +75,11 @@ func (a *attempts) attemptInTurn(ctx context.Context, now time.Time) (s *server,
 		result, err = a.attempt(ctx, s, entry, now)
 		return s, entry, result, err
 	}
-	patience := load.ForOperation(now, a.deadline.Sub(now))
+	since := now
+	if a.refused { // A second wait must not use up the time that the first one has kept for a stall.
+		since = a.deadline.Add(-a.timeout())
+	}
+	patience := load.ForOperation(since, a.deadline.Sub(since))
 	ticket, waited, err := a.awaitTurn(ctx, s, patience)
 	if waited && err == nil && entry == nil && a.report.Attempts == 0 {
 		// Earlier operations have probably found the owner meanwhile, and a direct call costs the ring much less.
@@ -146,5 +150,8 @@ func (a *attempts) tooLateToWrite(now time.Time) bool {
 
 // retriesRefusal reports whether an operation has enough time for another attempt at an overloaded server.
 func (a *attempts) retriesRefusal() bool {
-	return time.Until(a.deadline) > load.RetryTime(min(a.deadline.Sub(a.start), a.c.cfg.Timeout), a.c.cfg.AttemptTimeout)
+	return time.Until(a.deadline) > load.RetryTime(a.timeout(), a.c.cfg.AttemptTimeout)
 }
+
+// timeout returns the time that the operation has had until its deadline, apart from any wait for a quorum.
+func (a *attempts) timeout() time.Duration { return min(a.deadline.Sub(a.start), a.c.cfg.Timeout) }

@@ -42,6 +42,7 @@ type attempts struct {
 	hint       string    // address of the server for the next attempt, usually the owner that a redirect named
 	redirects  int       // redirects followed so far
 	electing   bool      // the cached owner has reported an election
+	refused    bool      // the last attempt was refused for load, and no earlier one may have taken effect
 	retries    int       // backoffs so far, which determine the length of the next
 	quorumLost time.Time // when an attempt first found the key unavailable
 
@@ -349,11 +350,11 @@ func (a *attempts) wait(ctx context.Context, cause error) error {
 		if err := a.c.pause(ctx, d); err != nil {
 			return fmt.Errorf("%w: %w", err, cause)
 		}
-		refused := errors.Is(cause, load.ErrOverloaded) && !a.failures.Unknown()
-		if refused && !a.retriesRefusal() {
+		a.refused = errors.Is(cause, load.ErrOverloaded) && !a.failures.Unknown()
+		if a.refused && !a.retriesRefusal() {
 			return cause
 		}
-		allowed := a.c.budget.take(time.Now(), refused)
+		allowed := a.c.budget.take(time.Now(), a.refused)
 		if allowed {
 			return nil
 		}
