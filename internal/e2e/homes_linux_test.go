@@ -207,7 +207,15 @@ func (h *homes) cause(e homeEvent) {
 	switch {
 	case e.leaves != "":
 		h.logf("%s %s", l.name, e.leaves)
+		const noHandoff = "stopping before all data has been handed off"
+		before := strings.Count(l.log(), noHandoff)
 		l.leave(e.leaves)
+		// A stopping peer is a replica for as long as its handoff waits for one that has just fallen silent. If it gives up,
+		// the others lose it only then, as in a crash.
+		if strings.Count(l.log(), noHandoff) > before {
+			h.logf("%s has stopped without a handoff", l.name)
+			began = time.Now()
+		}
 	case e.clock != 0:
 		h.logf("%s starts without a network, and with a clock that is %v ahead", l.name, e.clock)
 		h.ledger.wrongClock.Store(true)
