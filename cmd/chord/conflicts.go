@@ -25,7 +25,7 @@ func newConflicts(a *app) *cobra.Command {
 		Use:   "conflicts",
 		Short: "List and restore values that lost against a newer write",
 		Long: `List the conflicts of a peer-to-peer ring. If two peers write a key while they are apart, the newer
-value wins, and the ring keeps the older one as a conflict until you discard it.
+value wins, and the ring keeps the older one as a conflict until you discard it or it expires.
 
 Each line has the conflict's ID, the time of the write (UTC), the peer that accepted it, the size
 in bytes, and the key. The commands need a token for all keys.`,
