@@ -21,6 +21,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/chordkv/chord/internal/base/connlimit"
+	"github.com/chordkv/chord/internal/base/network"
 	"github.com/chordkv/chord/internal/base/pace"
 	"github.com/chordkv/chord/internal/base/platform"
 	"github.com/chordkv/chord/internal/dataformat"
@@ -29,6 +30,7 @@ import (
 	"github.com/chordkv/chord/node/store"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc/door"
+	"github.com/chordkv/chord/rpc/gossip"
 )
 
 // budget divides a server's memory and open files. Everything that grows with clients or records has a share, so the
@@ -319,20 +321,26 @@ func (c *connectionLimit) metric() prometheus.Collector {
 	}, func() float64 { return float64(c.refused.Load()) })
 }
 
-// longestRoundTrip returns the round-trip time to the farthest server. It prefers gossip's list, because the time of a
-// server that is down consists of timeouts.
+// longestRoundTrip returns the round-trip time to the farthest server.
 func (p *process) longestRoundTrip() (longest time.Duration) {
-	var addrs []string
-	for _, m := range p.gossiper.alive() {
-		addrs = append(addrs, m.Addr)
-	}
-	if len(addrs) == 0 {
-		addrs = p.core.Known()
-	}
-	for _, addr := range addrs {
+	for _, addr := range probablyUp(p.gossiper.alive(), p.core.Known()) {
 		longest = max(longest, p.core.RoundTrip(addr))
 	}
 	return longest
+}
+
+// probablyUp prefers gossip's list to the known addresses, because the round-trip time of a server that is down consists
+// of timeouts. Guests take no part in gossip, though.
+func probablyUp(alive []gossip.Member, known []string) (addrs []string) {
+	for _, m := range alive {
+		addrs = append(addrs, m.Addr)
+	}
+	for _, addr := range known {
+		if len(alive) == 0 || network.IsGuest(addr) {
+			addrs = append(addrs, addr)
+		}
+	}
+	return addrs
 }
 
 func overloadMetrics(admission *load.Admission) []prometheus.Collector {

@@ -1,6 +1,7 @@
 package host
 
 import (
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -35,4 +36,16 @@ func TestGossipViewListsEveryMember(t *testing.T) {
 			t.Errorf("the old address is listed: %v; the new one: %v; want only the new one", old, moved)
 		}
 	})
+}
+
+// A relay that ignored the distance to its guests would take their latency for overload.
+func TestDistanceIncludesGuests(t *testing.T) {
+	const relay, down, guest = "10.0.0.1:7400", "10.0.0.2:7400", "0123456789ab.guest.invalid:7400"
+	known := []string{down, guest}
+	if got, want := probablyUp([]gossip.Member{{Addr: relay}}, known), []string{relay, guest}; !slices.Equal(got, want) {
+		t.Errorf("with gossip: got %v, want %v", got, want)
+	}
+	if got := probablyUp(nil, known); !slices.Equal(got, known) {
+		t.Errorf("without gossip: got %v, want %v", got, known)
+	}
 }

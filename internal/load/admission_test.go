@@ -131,6 +131,29 @@ func TestLatencyAloneDelaysNobody(t *testing.T) {
 	}
 }
 
+// A limit that slow work has lowered must recover, even if the usual latency is too high for some client's timeout.
+func TestLimitRecoversBesideShortTimeouts(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
+		var a Admission
+		slow := &crowd{conns: 100, depth: 1, at: &bottleneck{perCommand: 400 * time.Millisecond}}
+		pool := &crowd{conns: 100, depth: 1, at: &bottleneck{delay: 110 * time.Millisecond}}
+		var forwarding sync.WaitGroup
+		ctx, stop := context.WithCancel(t.Context())
+		forwarding.Go(func() {
+			for ; ctx.Err() == nil; time.Sleep(time.Second) {
+				a.NoteForwarded(critical / 2)
+			}
+		})
+		offer(&a, slow)
+		offer(&a, pool)
+		stop()
+		forwarding.Wait()
+		if pool.done == 0 || pool.longestWait > 0 {
+			t.Errorf("%d writes waited for up to %v", pool.done, pool.longestWait)
+		}
+	})
+}
+
 func TestSlowCommandsStayWithinTimeout(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		scripts := &crowd{conns: 200, depth: 1, at: &bottleneck{perCommand: 20 * time.Millisecond}}

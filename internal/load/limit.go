@@ -123,6 +123,10 @@ func (l *limiter) lower(mean, now time.Duration) {
 		l.limit, l.cut = c.from, cut{inherent: mean}
 		return
 	}
+	if work <= Write && mean < l.base+critical { // the limit cannot fall further, so the latency has other causes
+		l.limit, l.cut = 2*Write, cut{inherent: mean}
+		return
+	}
 	queueing := critical
 	if l.round.tolerant > l.round.done/2 { // this work is in no danger, but the clients with a shorter timeout are
 		queueing = 2 * l.tolerance
