@@ -137,6 +137,54 @@ func TestPeerKeepsAReadableFile(t *testing.T) {
 	}
 }
 
+// The ring has a newer file than the peer's own, and the replica has only its manifest. The saved file is older than both.
+func TestOwnWriteOutranksTheSavedFile(t *testing.T) {
+	old, ours, theirs := fileOf("file", 1), fileOf("file", 2), fileOf("file", 3)
+	for name, own := range map[string][]node.Op{"file": ours.puts(), "plain": {plainPut("file", "plain")}} {
+		t.Run(name, func(t *testing.T) {
+			withMedia(t, newMedium(), newMedium(), func(s split) {
+				throughOther := func(ops ...node.Op) {
+					for _, op := range ops {
+						if _, err := s.procs[1].Do(s.t.Context(), op); err != nil {
+							s.t.Fatal(err)
+						}
+					}
+				}
+				wantOwn := func() {
+					s.t.Helper()
+					for _, put := range own {
+						if keyspace.KindOf(put.Key) != keyspace.Upload {
+							s.want(string(put.Key), string(put.Value), true)
+						}
+					}
+				}
+				throughOther(old.puts()...)
+				s.disconnect()
+				for _, op := range own {
+					s.must(op)
+				}
+				s.reconnect()
+				throughOther(theirs.manifest)
+				s.disconnect()
+				wantOwn()
+
+				s.reconnect()
+				s.replay()
+				throughOther(ours.frees()...)
+				s.disconnect()
+				wantOwn()
+
+				s.reconnect()
+				throughOther(theirs.blocks...)
+				time.Sleep(5 * time.Second)
+				s.wantReplayed("file=" + string(own[len(own)-1].Value))
+				s.disconnect()
+				s.want("file", string(theirs.manifest.Value), true)
+			})
+		})
+	}
+}
+
 // The peer has never been able to read the ring's version, so its own does not overwrite that one.
 func TestWriteOverAnOldFileIsAConflict(t *testing.T) {
 	withMedia(t, newMedium(), newMedium(), func(s split) {

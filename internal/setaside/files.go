@@ -118,18 +118,27 @@ func (o *Offline) readable(newest node.Record) node.Record {
 	return newest
 }
 
-// shown is like readable, for the results of Offline.newest.
+// shown is like readable, for the results of Offline.newest. An offline write stands in for an incomplete value too, if it is
+// newer than the saved one, because clients must read their own writes (mutant savedOutranksOwn).
 func (o *Offline) shown(newest, own node.Record) node.Record {
 	if own.Exists() && own.Version == newest.Version {
 		return newest
 	}
+	if own.Exists() && newest.Tombstone && keyspace.KindOf(own.Key) == keyspace.Block { // The ring has freed it.
+		return own
+	}
+	shown := newest
 	if newest.Manifest { // It may be an answer of the ring that the copy has yet to receive.
 		copied, _ := o.Copy.Read(newest.Place, newest.Key)
 		if copied.Exists() && copied.Form == node.Plain && newest.Version.Newer(copied.Version) && !o.whole(&newest) {
-			newest = copied
+			shown = copied
 		}
 	}
-	return o.readable(newest)
+	shown = o.readable(shown)
+	if shown.Version != newest.Version && own.Version.Newer(shown.Version) && !savedOutranksOwn.on() {
+		return own
+	}
+	return shown
 }
 
 // DropReplaced removes the saved records that are no longer needed, until ctx ends. A round may read whole values, so the

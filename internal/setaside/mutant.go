@@ -94,4 +94,6 @@ const (
 	copyLoserDropped
 	// unreadableLent: a peer lends the newest version of a chunked value, although it lacks its blocks.
 	unreadableLent
+	// savedOutranksOwn: a peer serves a replaced chunked value although it has a newer offline write of that key.
+	savedOutranksOwn
 )

@@ -18,6 +18,7 @@ var mutantNames = []string{
 	"future-kept", "future-shared", "expiry-uncorrected", "correction-unsaved",
 	"exchange-never", "exchange-loser-dropped", "borrowed-kept", "stale-copy-kept", "borrowed-replayed",
 	"owed-dropped", "manifest-unbacked", "borrowed-unreplayed", "copy-loser-dropped", "unreadable-lent",
+	"saved-outranks-own",
 }
 
 var activeMutant atomic.Uint32

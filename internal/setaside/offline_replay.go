@@ -136,6 +136,7 @@ func (o *Offline) replayAll(p *pass) error {
 		if err != nil { // After corruption, any value may lack a block.
 			return err
 		}
+		served := make(map[ring.ID]bool) // like incomplete, for the manifests that finish has kept
 		err = o.visit(p, all, func(e *entry) bool { return isChunked(&e.Record) && !isBlock(e) }, func(entries []entry) error {
 			for i := range entries {
 				waiting := p.Waiting
@@ -147,11 +148,15 @@ func (o *Offline) replayAll(p *pass) error {
 				if p.Waiting > waiting {
 					incomplete[ownerOf(entries[i].Key)] = true
 				}
+				if e := &entries[i]; e.Manifest && o.waiting(e.Place, e.Key).Manifest {
+					served[ownerOf(e.Key)] = true
+				}
 			}
 			return nil
 		})
 		if err == nil {
-			err = o.visit(p, all, func(e *entry) bool { return isOwnBlock(e) && mayProceed(e) }, func(blocks []entry) error { return o.finish(blocks...) })
+			unneeded := func(e *entry) bool { return isOwnBlock(e) && mayProceed(e) && !served[ownerOf(e.Key)] }
+			err = o.visit(p, all, unneeded, func(blocks []entry) error { return o.finish(blocks...) })
 		}
 		if err == nil {
 			err = o.dropBorrowedBlocks()
@@ -203,10 +208,11 @@ func (o *Offline) finish(done ...entry) error {
 		case errors.Is(err, forced.ErrNoCopy), keyspace.KindOf(e.Key) == keyspace.Upload:
 		case copied.Version.IsZero(): // The ring may have purged a tombstone already.
 			behind = visible.Exists()
+		case keyspace.KindOf(e.Key) == keyspace.Block:
+		case e.Version.Newer(o.readable(copied).Version):
+			behind = true
 		case copied.Version == e.Version:
 			behind = o.lacksBlocks(&e.Record)
-		default:
-			behind = e.Version.Newer(copied.Version) && keyspace.KindOf(e.Key) != keyspace.Block
 		}
 		return behind && !offlineDroppedEarly.on()
 	})...)
