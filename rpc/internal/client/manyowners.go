@@ -33,11 +33,17 @@ func (c *Client) prepareMany(ctx context.Context, op *node.Op) (waited bool) {
 		return false
 	}
 	if first := c.readsOwners.CompareAndSwap(false, true); first {
-		c.learnOwners(ctx, ops/opsPerList)
-		close(c.ownersRead)
+		c.spawn(func() {
+			c.learnOwners(c.ctx, ops/opsPerList)
+			close(c.ownersRead)
+		})
+		// This operation opens the stream meanwhile, so the lists cost no time in a small ring.
+		c.shortCalls.Store(0)
+		return false
 	}
 	select {
 	case <-c.ownersRead:
+	case <-c.ctx.Done():
 	case <-ctx.Done():
 	}
 	return true
