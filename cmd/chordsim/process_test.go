@@ -33,7 +33,7 @@ func TestRunLeavesADirectory(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	for _, want := range []string{"lookups", "hops", "neighbors", "checksum", filepath.Join("first", "report.html")} {
+	for _, want := range []string{"lookups", "hops", "lookup_p99", "checksum", filepath.Join("first", "report.html")} {
 		if !strings.Contains(string(out), want) {
 			t.Errorf("stdout has no %q:\n%s", want, out)
 		}

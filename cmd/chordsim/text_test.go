@@ -25,7 +25,7 @@ func TestReportsAreReadable(t *testing.T) {
 		}
 	}
 	for _, c := range []struct{ text, want string }{
-		{run, `lookups_right +100% `},
+		{run, `ops_succeeded +100%\n`},
 		{read(t, "run", "report.html"), `lookups_right</td><td[^>]*>100%<`},
 		{read(t, "run", "totals.csv"), `lookups_right,1,`},
 		{sweep, `(?m)^  10s .* 100%`},
