@@ -37,6 +37,9 @@ type RPCPeers interface {
 	AskCallBack(ctx context.Context, addr string) (CallBack, error)
 	// Refuses reports whether the machine of the server at addr refuses a direct connection.
 	Refuses(ctx context.Context, addr string) bool
+	// OnOtherRing makes the Peers call f whenever a server refuses this member because it belongs to another ring. Call it
+	// before the first RPC.
+	OnOtherRing(f func(addr string))
 	// Borrow calls forced.Offline.Lend on the peer at addr.
 	Borrow(ctx context.Context, addr string, q *forced.BorrowRequest) (forced.BorrowResponse, error)
 }

@@ -32,6 +32,9 @@ func (p fullPeers) Public() node.Peers { return p.Peers }
 func (p fullPeers) Confirms() bool     { return true }
 func (p fullPeers) HandsOver() bool    { return true }
 
+// OnOtherRing implements contract.RPCPeers.
+func (p fullPeers) OnOtherRing(f func(addr string)) { p.otherRing = f }
+
 // Transferring implements contract.Peers.
 func (p fullPeers) Transferring() bool {
 	t := self.TransfersOf(p.local)

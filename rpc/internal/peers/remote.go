@@ -117,6 +117,9 @@ func (p *Peers) explain(r *remote, err error) error {
 	r.conn.Failed(err)
 	err = self.ExplainFence(r.addr, err)
 	if _, member := p.local.Cluster(); member && errors.Is(err, wire.ErrWrongCluster) {
+		if p.otherRing != nil {
+			p.otherRing(r.addr)
+		}
 		err = errlike.New(node.ErrNoNode, "%w", err) // so that the caller treats the intended server as failed
 	}
 	if p.routes == nil {
