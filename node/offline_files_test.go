@@ -169,20 +169,57 @@ func TestOwnWriteOutranksTheSavedFile(t *testing.T) {
 				wantOwn()
 
 				s.reconnect()
-				s.replay()
+				conflict := "file=" + string(own[len(own)-1].Value)
+				s.wantReplayed(conflict)
+				s.want("file", string(theirs.manifest.Value), false)
 				throughOther(ours.frees()...)
+				s.replay()
+				s.want(string(ours.blocks[0].Key), "", false)
 				s.disconnect()
 				wantOwn()
 
 				s.reconnect()
 				throughOther(theirs.blocks...)
 				time.Sleep(5 * time.Second)
-				s.wantReplayed("file=" + string(own[len(own)-1].Value))
+				s.wantReplayed(conflict)
 				s.disconnect()
 				s.want("file", string(theirs.manifest.Value), true)
 			})
 		})
 	}
+}
+
+// In a ring with more peers than replicas, the copy never has all blocks of a file. The replay must end nevertheless.
+func TestReplayedFileWithBlocksOutsideTheCopy(t *testing.T) {
+	inCluster(t, 7, workingOffline(3), func(c *cluster) {
+		procs := c.bootstrap(8, 1)
+		ours := fileOf("file", 1)
+		c.put(procs[0], "file", "old")
+		c.converge(time.Minute)
+		replicas, rest := c.replicasAndRest([]byte("file"))
+		l := c.laptopOn(replicas[0], nil)
+		replicas[0].Internal(contract.InModule{}).SetForcedHooks(forced.Hooks{Replacing: l.Replacing})
+		s := split{c, l, slices.Concat(replicas, rest)}
+		s.disconnect()
+		for _, op := range ours.puts() {
+			s.must(op)
+		}
+		s.reconnect()
+		s.wantReplayed()
+		if !slices.ContainsFunc(ours.blocks, func(put node.Op) bool { return !c.storedOn(replicas[:1], put.Key) }) {
+			c.t.Fatal("all blocks lie in the copy")
+		}
+		s.disconnect()
+		s.want("file", string(ours.manifest.Value), true)
+		s.reconnect()
+		theirs := fileOf("file", 2)
+		for _, op := range theirs.puts() {
+			if _, err := rest[0].Do(c.t.Context(), op); err != nil {
+				c.t.Fatal(err)
+			}
+		}
+		s.want("file", string(theirs.manifest.Value), false)
+	})
 }
 
 // The peer has never been able to read the ring's version, so its own does not overwrite that one.

@@ -43,6 +43,20 @@ func (o *Offline) Replacing(records []node.Record) {
 	}
 }
 
+// saveReplayed keeps the saved records from being older than an offline write that is about to be dropped, because clients
+// must read their own writes (mutant savedOutranksOwn). The copy has that write or a newer one. The write itself cannot
+// wait for the copy to become whole, because that never happens if a block lies outside of it.
+func (o *Offline) saveReplayed(write, copied *node.Record) error {
+	replaced := &o.replayer.archive.replaced
+	switch saved := o.saved(write.Place, write.Key); {
+	case !saved.Exists(), !write.Version.Newer(saved.Version), savedOutranksOwn.on():
+		return nil
+	case write.Version == copied.Version, !write.Exists(), write.Form != node.Plain:
+		return replaced.drop(entry{Record: saved})
+	}
+	return replaced.put(entry{Record: *write})
+}
+
 // awaitsBlocks reports whether the value that a manifest replaces has to be saved. If an earlier one is saved already,
 // the replaced value is not known to be whole.
 func (o *Offline) awaitsBlocks(manifest *node.Record) bool {

@@ -209,10 +209,10 @@ func (o *Offline) finish(done ...entry) error {
 		case copied.Version.IsZero(): // The ring may have purged a tombstone already.
 			behind = visible.Exists()
 		case keyspace.KindOf(e.Key) == keyspace.Block:
-		case e.Version.Newer(o.readable(copied).Version):
+		case e.Version.Newer(copied.Version), copied.Version == e.Version && o.lacksBlocks(&e.Record):
 			behind = true
-		case copied.Version == e.Version:
-			behind = o.lacksBlocks(&e.Record)
+		default:
+			behind = o.saveReplayed(&e.Record, &copied) != nil
 		}
 		return behind && !offlineDroppedEarly.on()
 	})...)
