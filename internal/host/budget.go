@@ -29,6 +29,7 @@ import (
 	"github.com/chordkv/chord/internal/load"
 	"github.com/chordkv/chord/node/store"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
+	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/door"
 	"github.com/chordkv/chord/rpc/gossip"
 )
@@ -323,21 +324,29 @@ func (c *connectionLimit) metric() prometheus.Collector {
 
 // longestRoundTrip returns the round-trip time to the farthest server.
 func (p *process) longestRoundTrip() (longest time.Duration) {
-	for _, addr := range probablyUp(p.gossiper.alive(), p.core.Known()) {
+	var successors []ring.Ref
+	for _, n := range p.core.Nodes() {
+		view, _ := p.core.Neighbors(n.ID) // empty until the node has joined
+		successors = append(successors, view.Succs...)
+	}
+	for _, addr := range probablyUp(p.gossiper.alive(), successors, p.core.Known()) {
 		longest = max(longest, p.core.RoundTrip(addr))
 	}
 	return longest
 }
 
 // probablyUp prefers gossip's list to the known addresses, because the round-trip time of a server that is down consists
-// of timeouts. Guests take no part in gossip, though.
-func probablyUp(alive []gossip.Member, known []string) (addrs []string) {
+// of timeouts. Guests take no part in gossip, but a guest that is down leaves the successor lists.
+func probablyUp(alive []gossip.Member, successors []ring.Ref, known []string) (addrs []string) {
+	if len(alive) == 0 {
+		return known
+	}
 	for _, m := range alive {
 		addrs = append(addrs, m.Addr)
 	}
-	for _, addr := range known {
-		if len(alive) == 0 || network.IsGuest(addr) {
-			addrs = append(addrs, addr)
+	for _, s := range successors {
+		if network.IsGuest(s.Addr) {
+			addrs = append(addrs, s.Addr)
 		}
 	}
 	return addrs

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/testutil/raced"
+	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/gossip"
 )
 
@@ -41,11 +42,12 @@ func TestGossipViewListsEveryMember(t *testing.T) {
 // A relay that ignored the distance to its guests would take their latency for overload.
 func TestDistanceIncludesGuests(t *testing.T) {
 	const relay, down, guest = "10.0.0.1:7400", "10.0.0.2:7400", "0123456789ab.guest.invalid:7400"
-	known := []string{down, guest}
-	if got, want := probablyUp([]gossip.Member{{Addr: relay}}, known), []string{relay, guest}; !slices.Equal(got, want) {
+	const asleep = "ba9876543210.guest.invalid:7400"
+	known, successors := []string{down, guest, asleep}, []ring.Ref{{Addr: down}, {Addr: guest}}
+	if got, want := probablyUp([]gossip.Member{{Addr: relay}}, successors, known), []string{relay, guest}; !slices.Equal(got, want) {
 		t.Errorf("with gossip: got %v, want %v", got, want)
 	}
-	if got := probablyUp(nil, known); !slices.Equal(got, known) {
+	if got := probablyUp(nil, successors, known); !slices.Equal(got, known) {
 		t.Errorf("without gossip: got %v, want %v", got, known)
 	}
 }
