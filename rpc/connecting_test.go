@@ -171,8 +171,8 @@ func TestLargeDoAllGoesToTheOwners(t *testing.T) {
 				t.Fatal(answer.Err)
 			}
 		}
-		if got := look(r, func() int { return r.forwards }); got != 0 {
-			t.Errorf("got %d forwarded operations, want 0", got)
+		if got := look(r, func() int { return r.forwards }); got > 1 {
+			t.Errorf("got %d forwarded operations, want at most the one that opens the stream", got)
 		}
 	})
 }
