@@ -196,6 +196,16 @@ func (o *Owner) reportOutdated(m kv.Member, arc ring.Arc, holdings ...kv.Holding
 	}
 }
 
+// reportOutdatedVoters leaves out the voters that have responded only to the survey. Another election may have filled them
+// since, and the promises of the other voters would then make them look outdated.
+func (e *Election) reportOutdatedVoters(span *Span) {
+	for _, v := range e.Voters {
+		if h := span.holdingFrom(v.granted); h != nil && span.outdated(v) {
+			e.Node.owner.reportOutdated(v.Member, span.Arc, *h)
+		}
+	}
+}
+
 // outdated reports whether a voter's disk was rolled back, according to the newest promise for the span.
 func (span *Span) outdated(v *Voter) bool {
 	h := span.latestHolding(v)
