@@ -1,10 +1,12 @@
 package node
 
 import (
+	"slices"
 	"time"
 
 	"github.com/chordkv/chord/internal/contract"
 	"github.com/chordkv/chord/node/internal/hlc"
+	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/kv"
 )
 
@@ -89,7 +91,9 @@ func (i internals) SettleClock(greetings []Greeting) bool {
 		if g.Err != nil || g.Process.Process == p.env.Identity.Process {
 			continue
 		}
-		others.Machines = append(others.Machines, contract.ClockOffset(g.Ahead, g.Took, p.env.Config.MaxClockAhead))
+		if skew := p.env.Config.MaxClockAhead; !abstains(g, greetings, skew) {
+			others.Machines = append(others.Machines, contract.ClockOffset(g.Ahead, g.Took, skew))
+		}
 		if g.Member && g.SettlesTime && !g.RingTime.IsZero() {
 			others.Members = append(others.Members, g.Ahead+g.RingTime.Sub(g.Clock)) // too low, so that errors do not add up
 		}
@@ -103,6 +107,18 @@ func (i internals) SettleClock(greetings []Greeting) bool {
 	others.Away = len(others.Machines) == 0 && p.owner.ExpectsPeers()
 	p.replica.Clock.Settle(others, p.replica.TimeUsed)
 	return !p.replica.Clock.Unchecked()
+}
+
+// abstains reports whether a response was so slow that it fits both this peer's clock and a quick response that disagrees
+// with that clock. Counting it would give a wrong clock a majority (mutant SlowClockVotes).
+func abstains(slow Greeting, all []Greeting, maxSkew time.Duration) bool {
+	fits := func(offset time.Duration) bool {
+		return offset >= slow.Ahead-maxSkew && offset <= slow.Ahead+slow.Took+maxSkew
+	}
+	return slow.Took > maxSkew && fits(0) && !mutant.SlowClockVotes.On() && slices.ContainsFunc(all, func(quick Greeting) bool {
+		offset := contract.ClockOffset(quick.Ahead, quick.Took, maxSkew)
+		return quick.Err == nil && quick.Took <= maxSkew && offset.Abs() > maxSkew && fits(offset)
+	})
 }
 
 // MajorityTime returns the value for Hello.MajorityTime.

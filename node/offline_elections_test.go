@@ -52,6 +52,26 @@ func TestReturnedPeersSpareAQuorum(t *testing.T) {
 	})
 }
 
+// The others have just forgotten a peer. It returns, and completes one side of an even partition before their next poll.
+func TestReturnBeforeAnEvenPartition(t *testing.T) {
+	cfg := workingOffline(3)
+	for away := 2 * cfg.HealInterval; away <= 3*cfg.HealInterval; away += cfg.HealInterval / 4 {
+		t.Run(away.String(), func(t *testing.T) {
+			inSmallRing(t, 6, cfg, func(c *cluster, procs []*process, _ [][]byte) {
+				time.Sleep(2 * giveUpTime)
+				c.setLinks(procs[5:], procs[:5], errLinkDown)
+				time.Sleep(away)
+				c.setLinks(procs[5:], procs[:5], nil)
+				c.ideal(time.Minute)
+				time.Sleep(2 * cfg.RingTimeout)
+				c.setLinks(procs[:3], procs[3:], errLinkDown)
+				time.Sleep(6 * giveUpTime)
+				c.wantUnforced(procs)
+			})
+		})
+	}
+}
+
 // The side that has stayed still replaces a lost majority without an operator, and so does half of a small ring.
 func TestOfflinePeersStillGiveUp(t *testing.T) {
 	inSmallRing(t, 8, workingOffline(3), func(c *cluster, _ []*process, keys [][]byte) {

@@ -416,6 +416,24 @@ func TestTieKeepsTheTimeOfTheMajority(t *testing.T) {
 	}
 }
 
+// A busy peer's response fits this peer's clock. It counts only if it rules out the clock of the third peer.
+func TestSlowResponseGivesNoClockAMajority(t *testing.T) {
+	for _, third := range []time.Duration{-time.Second, time.Hour} {
+		inTimedSplit(t, 3, func(s *split) {
+			s.kill(s.procs[0])
+			s.setLinks(s.procs[:1], s.procs[1:], errLinkDown)
+			p := s.boot(0, time.Second, 0).Internal(contract.InModule{})
+			p.SettleClock([]node.Greeting{
+				{Hello: node.Hello{Process: s.procs[1].id}, Ahead: -2 * time.Second, Took: 2 * time.Second},
+				{Hello: node.Hello{Process: s.procs[2].id}, Ahead: third},
+			})
+			if got, want := !p.MajorityTime().IsZero(), third == time.Hour; got != want {
+				s.t.Errorf("with a third clock that is %v ahead, there is a majority: %v, want %v", third, got, want)
+			}
+		})
+	}
+}
+
 // An earlier release has saved a bound two hours ahead, for an offline write.
 func TestBoundOfEarlierReleaseIsLowered(t *testing.T) {
 	inTimedSplit(t, 3, func(s *split) {

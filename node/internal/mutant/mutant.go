@@ -343,6 +343,10 @@ const (
 	ExpiryLeads
 	// TieShortens: a TTL starts at the slowest of the clocks that disagree.
 	TieShortens
+	// SlowClockVotes: a response that is too slow to tell two clocks apart counts for the peer's own.
+	SlowClockVotes
+	// ArrivalUncounted: a peer that has entered the successor lists counts only once it has responded to a poll.
+	ArrivalUncounted
 	// MajorityForgotten: peers in a tie ignore the time on which most clocks have agreed before.
 	MajorityForgotten
 	// LoneRemoves: a peer removes expired values by a clock that no other peer has checked.

@@ -19,6 +19,9 @@ type neighborhood struct {
 	mu    sync.Mutex
 	known []neighbor
 	exits []notice // the oldest first
+	// arrived holds the peers that have entered the successor lists since the last poll, with Config.WorkOffline. They count
+	// if they are silent in the next one, because each may complete the other side of a partition (mutant ArrivalUncounted).
+	arrived []string
 	// established is false for a new server until its neighbors have vouched for their side. It may have joined an
 	// isolated server, and would then reach everything that it has ever known (mutant NewcomerUnvouched).
 	established bool
@@ -157,6 +160,9 @@ func (h *neighborhood) nextPoll(current []string, outage bool, now time.Time) (w
 	}
 	added := len(current) - (len(h.known) - missing)
 	changed := max(missing, added)
+	if h.config.WorkOffline && h.last.holds && added > 0 && !mutant.ArrivalUncounted.On() {
+		h.arrived = slices.DeleteFunc(distinct(append(h.arrived, current...)), func(addr string) bool { return h.find(addr) != nil })
+	}
 	interval := h.config.HealInterval
 	switch {
 	case h.polled.IsZero(), h.last.rejoined.After(h.polled):
@@ -172,7 +178,7 @@ func (h *neighborhood) nextPoll(current []string, outage bool, now time.Time) (w
 	return interval - now.Sub(h.polled), true
 }
 
-// beginPoll returns the addresses of the known neighbors.
+// beginPoll returns the addresses of the known neighbors, and of those that have arrived since.
 func (h *neighborhood) beginPoll(now time.Time) (addrs []string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -180,7 +186,7 @@ func (h *neighborhood) beginPoll(now time.Time) (addrs []string) {
 	for _, n := range h.known {
 		addrs = append(addrs, n.addr)
 	}
-	return addrs
+	return append(addrs, h.arrived...)
 }
 
 // inconclusive reports whether the server would lose its majority only because some neighbors are late. A neighbor that
@@ -233,6 +239,11 @@ func (h *neighborhood) judge(p *poll) {
 			h.last.othersWithMost = append(h.last.othersWithMost, r.addr)
 		}
 		h.last.awaited = distinct(append(h.last.awaited, r.awaited...))
+		if i := slices.Index(h.arrived, r.addr); i >= 0 {
+			if h.arrived = slices.Delete(h.arrived, i, i+1); !r.reached && !h.hasExited(r.addr) && h.find(r.addr) == nil {
+				h.known = append(h.known, neighbor{addr: r.addr})
+			}
+		}
 		switch n := h.find(r.addr); {
 		case n == nil, r.refused && trustsRefusals:
 		case r.reached:
