@@ -219,6 +219,23 @@ func TestReplayedFileWithBlocksOutsideTheCopy(t *testing.T) {
 			}
 		}
 		s.want("file", string(theirs.manifest.Value), false)
+
+		// A file that loses against an incomplete one stays readable.
+		s.must(plainPut("file", "old"))
+		s.disconnect()
+		ours = fileOf("file", 3)
+		for _, op := range ours.puts() {
+			s.must(op)
+		}
+		s.reconnect()
+		if _, err := rest[0].Do(c.t.Context(), fileOf("file", 4).manifest); err != nil {
+			c.t.Fatal(err)
+		}
+		s.wantReplayed("file=" + string(ours.manifest.Value))
+		s.disconnect()
+		for _, put := range append(ours.blocks, ours.manifest) {
+			s.want(string(put.Key), string(put.Value), true)
+		}
 	})
 }
 

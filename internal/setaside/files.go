@@ -54,7 +54,20 @@ func (o *Offline) saveReplayed(write, copied *node.Record) error {
 	case write.Version == copied.Version, !write.Exists(), write.Form != node.Plain:
 		return replaced.drop(entry{Record: saved})
 	}
-	return replaced.put(entry{Record: *write})
+	if err := replaced.put(entry{Record: *write}); err != nil || !write.Manifest {
+		return err
+	}
+	// The copy may lack the blocks too. Without them, DropReplaced gives the saved value up, so the replay need not wait.
+	_ = o.eachBlock(write, func(keys [][]byte) error {
+		var blocks []entry
+		for _, key := range keys {
+			if block, copied := o.block(key), o.part(key); block.Exists() && !copied.Exists() {
+				blocks = append(blocks, entry{Record: block})
+			}
+		}
+		return replaced.put(blocks...)
+	})
+	return nil
 }
 
 // awaitsBlocks reports whether the value that a manifest replaces has to be saved. If an earlier one is saved already,
