@@ -91,7 +91,9 @@ func (i internals) SettleClock(greetings []Greeting) bool {
 		if g.Err != nil || g.Process.Process == p.env.Identity.Process {
 			continue
 		}
-		if skew := p.env.Config.MaxClockAhead; !abstains(g, greetings, skew) {
+		if skew := p.env.Config.MaxClockAhead; abstains(g, greetings, skew) {
+			others.Abstained++
+		} else {
 			others.Machines = append(others.Machines, contract.ClockOffset(g.Ahead, g.Took, skew))
 		}
 		if g.Member && g.SettlesTime && !g.RingTime.IsZero() {

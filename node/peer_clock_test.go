@@ -434,6 +434,24 @@ func TestSlowResponseGivesNoClockAMajority(t *testing.T) {
 	}
 }
 
+// Two fast clocks are no majority of five, even if two of the others are known only vaguely.
+func TestSlowResponsesStayInTheCount(t *testing.T) {
+	inTimedSplit(t, 5, func(s *split) {
+		s.kill(s.procs[0])
+		s.setLinks(s.procs[:1], s.procs[1:], errLinkDown)
+		p := s.boot(0, 0, 0).Internal(contract.InModule{})
+		var greetings []node.Greeting
+		for i := 1; i < len(s.procs); i += 2 {
+			greetings = append(greetings,
+				node.Greeting{Hello: node.Hello{Process: s.procs[i].id}, Ahead: -time.Second, Took: 2 * time.Second},
+				node.Greeting{Hello: node.Hello{Process: s.procs[i+1].id}, Ahead: time.Second})
+		}
+		if p.SettleClock(greetings); !p.MajorityTime().IsZero() {
+			s.t.Error("the fast clocks have a majority")
+		}
+	})
+}
+
 // An earlier release has saved a bound two hours ahead, for an offline write.
 func TestBoundOfEarlierReleaseIsLowered(t *testing.T) {
 	inTimedSplit(t, 3, func(s *split) {

@@ -65,6 +65,7 @@ type Others struct {
 	Machines   []time.Duration // their system clocks
 	Members    []time.Duration // the times of the members among them
 	Majorities []time.Duration // their results of MajorityTime
+	Abstained  int             // the number of peers whose system clocks are known too vaguely to be listed
 	Away       bool            // the lists are empty, but a peer may return
 }
 
@@ -84,6 +85,7 @@ func (c *Clock) Settle(others Others, used func(bound uint64) uint64) {
 	}
 	clocks := append([]time.Duration{own}, others.Machines...)
 	target, agreed := k.majority(clocks)
+	agreed = agreed && 2*len(k.agreeing(clocks, target)) > len(clocks)+others.Abstained
 	found := bounds{earliest: target, latest: target, agreed: agreed && len(clocks) > 1}
 	if !agreed {
 		near := plausible(clocks)
