@@ -94,7 +94,9 @@ func (e *Election) noQuorumError(span *Span) error {
 				errs = append(errs, v.err)
 			} else if v.Is(m) && span.outdated(v) {
 				errs = append(errs, fmt.Errorf("%s: %w", m.Addr, errOutdated))
-				e.Node.owner.reportOutdated(m, span.Arc, *span.latestHolding(v))
+				if h := span.holdingFrom(response(v)); h != nil { // see reportOutdatedVoters
+					e.Node.owner.reportOutdated(m, span.Arc, *h)
+				}
 			}
 		}
 	}
