@@ -171,7 +171,7 @@ func (h *neighborhood) nextPoll(current []string, outage bool, now time.Time) (w
 		interval = h.config.HealInterval / 10
 	case outage:
 		interval = max(h.config.RingTimeout, h.config.ForgetDead/10)
-	case h.config.WorkOffline && (!h.present || changed > 0): // One uncounted peer would decide an even partition.
+	case h.config.WorkOffline && (!h.present || changed > 0 || len(h.arrived) > 0): // One uncounted peer would decide an even partition.
 	case h.last.holds && 10*changed <= len(h.known):
 		return 0, false
 	}
@@ -189,15 +189,32 @@ func (h *neighborhood) beginPoll(now time.Time) (addrs []string) {
 	return append(addrs, h.arrived...)
 }
 
+// countedArrivals returns the arrivals that are silent in a poll, and at most as many that respond. More of those could
+// give both sides a majority, because the successor lists of a side fill up with its own peers. The caller must hold mu.
+func (h *neighborhood) countedArrivals(p *poll) []neighbor {
+	var silent, reached []neighbor
+	for _, r := range p.responses {
+		switch {
+		case !slices.Contains(h.arrived, r.addr), h.find(r.addr) != nil, h.hasExited(r.addr):
+		case r.reached:
+			reached = append(reached, neighbor{addr: r.addr})
+		default:
+			silent = append(silent, neighbor{addr: r.addr})
+		}
+	}
+	return append(silent, reached[:min(len(reached), len(silent))]...)
+}
+
 // inconclusive reports whether the server would lose its majority only because some neighbors are late. A neighbor that
 // the successor lists have dropped is not just late: the other side of a partition may already be giving up.
 func (h *neighborhood) inconclusive(p *poll) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	var reached, late, silent int
+	arrivals := h.countedArrivals(p)
 	for _, r := range p.responses {
 		switch {
-		case h.find(r.addr) == nil, r.refused:
+		case h.find(r.addr) == nil && !slices.Contains(arrivals, neighbor{addr: r.addr}), r.refused:
 		case r.reached:
 			reached++
 		case r.pending && slices.Contains(p.current, r.addr):
@@ -227,6 +244,10 @@ func (h *neighborhood) judge(p *poll) {
 	if p.began.Before(h.judged) {
 		return
 	}
+	h.known = append(h.known, h.countedArrivals(p)...)
+	h.arrived = slices.DeleteFunc(h.arrived, func(addr string) bool {
+		return slices.ContainsFunc(p.responses, func(r response) bool { return r.addr == addr })
+	})
 	var running, reached, silent, vouching, denying int
 	neighborStayed := false
 	intact := !p.repairing // no key near this server lacks a quorum, so it is not in a fragment of the ring
@@ -239,11 +260,6 @@ func (h *neighborhood) judge(p *poll) {
 			h.last.othersWithMost = append(h.last.othersWithMost, r.addr)
 		}
 		h.last.awaited = distinct(append(h.last.awaited, r.awaited...))
-		if i := slices.Index(h.arrived, r.addr); i >= 0 {
-			if h.arrived = slices.Delete(h.arrived, i, i+1); !r.reached && !h.hasExited(r.addr) && h.find(r.addr) == nil {
-				h.known = append(h.known, neighbor{addr: r.addr})
-			}
-		}
 		switch n := h.find(r.addr); {
 		case n == nil, r.refused && trustsRefusals:
 		case r.reached:
