@@ -145,7 +145,7 @@ func (c *offlineCheck) redated(h *Host, old, record *node.Record) {
 		delete(s.versions[h], string(old.Key))
 	}
 	if clocks := c.r.w.clocks; clocks != nil {
-		clocks.ends[record.Version] = clocks.ends[old.Version]
+		clocks.ends[keyVersion{string(old.Key), record.Version}] = clocks.ends[keyVersion{string(old.Key), old.Version}]
 	}
 	k.own[h] = record.Version
 	delete(c.r.checker.latest, forced.OfflineOrigin(h.Identity().Origin()))

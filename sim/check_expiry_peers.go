@@ -19,9 +19,15 @@ import (
 type peerClocks struct {
 	w      *World
 	of     map[*Host]*peerClock
-	ends   map[node.Version]*time.Duration // the earliest virtual time at which an acknowledged TTL may end
-	wrong  bool                            // a clock has been wrong
-	misled bool                            // see the last exception
+	ends   map[keyVersion]*time.Duration // the earliest virtual time at which an acknowledged TTL may end
+	wrong  bool                          // a clock has been wrong
+	misled bool                          // see the last exception
+}
+
+// keyVersion identifies a write. Concurrent offline writes of different keys can have the same version.
+type keyVersion struct {
+	key     string
+	version node.Version
 }
 
 // peerClock outlasts the restarts of its peer.
@@ -36,7 +42,7 @@ type peerClock struct {
 }
 
 func newPeerClocks(w *World) *peerClocks {
-	return &peerClocks{w: w, of: make(map[*Host]*peerClock), ends: make(map[node.Version]*time.Duration)}
+	return &peerClocks{w: w, of: make(map[*Host]*peerClock), ends: make(map[keyVersion]*time.Duration)}
 }
 
 // observe notices the clocks that have jumped. The host that is starting may be nil.
@@ -98,7 +104,7 @@ func (p *peerClocks) mayHide(op *Operation) bool {
 func (w *World) mayHaveExpired(write *node.Record, at time.Duration) bool {
 	at += w.options.Config.MaxClockAhead
 	if p := w.clocks; write.Expires != 0 && p.wereWrong() {
-		end := p.ends[write.Version]
+		end := p.ends[keyVersion{string(write.Key), write.Version}]
 		return p.misled || end == nil || *end <= at
 	}
 	return write.Expires != 0 && write.Expires <= millis(at)
@@ -114,15 +120,16 @@ func (c *Checker) checkTTL(op *Operation) {
 		return
 	}
 	p.observe(nil)
+	write := keyVersion{string(op.Key), r.Version}
 	if op.Kind == OpPut && op.TTL > 0 {
 		end, clock := op.Begin+op.TTL, p.servedBy(op)
-		if p.ends[r.Version] = &end; r.Offline && clock.offset == -clock.slow {
+		if p.ends[write] = &end; r.Offline && clock.offset == -clock.slow {
 			clock.unchecked = append(clock.unchecked, &end)
 		} else {
 			end -= clock.slow
 		}
 	}
-	if end := p.ends[r.Version]; op.Kind == OpGet && end != nil && !p.mayHide(op) {
+	if end := p.ends[write]; op.Kind == OpGet && end != nil && !p.mayHide(op) {
 		if early := *end - op.End - r.Left; early > c.cfg.MaxClockAhead {
 			c.report(CheckExpiry, fmt.Sprintf("a get of %q ended at %v (offline: %v) and gave version %v another %v to live, which is %v too little",
 				op.Key, op.End, r.Offline, r.Version, r.Left, early), op.From)

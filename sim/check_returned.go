@@ -104,7 +104,7 @@ func (c *returnedCheck) wroteOffline(h *Host, record *node.Record, newest node.V
 func (c *returnedCheck) ended(op *Operation) {
 	if op.Outcome == Done && (op.Kind == OpPut || op.Kind == OpDelete) {
 		k := c.key(op.Key)
-		k.acked = append(k.acked, node.Record{Version: op.Result.Version, Value: op.Value, Tombstone: op.Kind == OpDelete, Expires: op.Result.Expires})
+		k.acked = append(k.acked, node.Record{Key: op.Key, Version: op.Result.Version, Value: op.Value, Tombstone: op.Kind == OpDelete, Expires: op.Result.Expires})
 		// Only the attempts up to now count. What the write replaces later, in a replay, has lost a conflict.
 		for _, n := range k.stored {
 			if n.Version == op.Result.Version {
