@@ -180,6 +180,25 @@ func TestFastClockStaysOffline(t *testing.T) {
 	})
 }
 
+// The peer has crashed, so its time restarts from a bound that is earlier than the writes that it has replaced.
+func TestRedatingKeepsAWriteAfterItsBase(t *testing.T) {
+	inTimedSplit(t, 3, func(s *split) {
+		s.wantWrites()
+		s.bootAlone(-time.Hour, -time.Minute)
+		for i := range 20 {
+			s.must(plainPut(fmt.Sprint("key", i), "offline"))
+		}
+		starting := node.Greeting{Hello: node.Hello{Process: s.procs[1].id}, Ahead: time.Hour} // not a member yet
+		s.procs[0].Internal(contract.InModule{}).SettleClock([]node.Greeting{starting})
+		s.replay()
+		s.reconnect()
+		s.wantReplayed()
+		for i := range 20 {
+			s.want(fmt.Sprint("key", i), "offline", false)
+		}
+	})
+}
+
 // An expiry that the client has given as a date does not depend on the peer's clock.
 func TestRedatingKeepsAnAbsoluteExpiry(t *testing.T) {
 	inTimedSplit(t, 3, func(s *split) {

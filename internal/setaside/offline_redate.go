@@ -199,7 +199,7 @@ func (o *Offline) redate() error {
 			err = readErr
 		} else if record.Version.Time > limit && wrote(present.Origin, &record) {
 			expected, size = append(expected, record.Version), size+record.Size()
-			present, err = o.moveBack(&record, limit)
+			present, err = o.moveBack(&record, present.Origin, limit)
 			records = append(records, record)
 		}
 		if err == nil && len(records) > 0 && (i == len(entries)-1 || len(records) >= batch.Records || size >= batch.Bytes) {
@@ -223,14 +223,23 @@ func (o *Offline) redate() error {
 // wrote reports whether a record is an offline write of the peer with the given forced.OfflineOrigin, under any release.
 func wrote(origin uint64, r *node.Record) bool {
 	n := r.History.Len()
-	return (r.Version.Origin == origin || forced.OfflineOrigin(r.Version.Origin) == origin) && n > 0 && r.History.At(n-1).Version == r.Version
+	return hasOrigin(r.Version, origin) && n > 0 && r.History.At(n-1).Version == r.Version
 }
 
-// moveBack gives the present time to a record, and to the writes in its History that are later than limit. The result is
-// the record's new version.
-func (o *Offline) moveBack(r *node.Record, limit uint64) (present node.Version, err error) {
+func hasOrigin(v node.Version, offline uint64) bool {
+	return v.Origin == offline || forced.OfflineOrigin(v.Origin) == offline
+}
+
+// moveBack gives the present time to a record, and to this peer's writes in its History that are later than limit. The
+// result is the record's new version. After a crash with a slow clock, the present can be earlier than a write that the
+// record has replaced. It then fails, because the record would lose against that write.
+func (o *Offline) moveBack(r *node.Record, origin, limit uint64) (present node.Version, err error) {
 	history := rewrite(r.History, func(write *kv.Outcome) {
-		if write.Version.Time > limit && err == nil {
+		switch {
+		case write.Version.Time <= limit, err != nil:
+		case !hasOrigin(write.Version, origin):
+			present = write.Version
+		default:
 			present, err = o.Copy.Present(present)
 			write.Version = present
 		}
