@@ -30,10 +30,10 @@ const (
 	// read.
 	sharedCopyAge = 3 * time.Second
 	// nextHopTrips is the number of round trips for which a server waits for the next hop. readTrips then remain for the
-	// key. That read may need a lookup and the owner, each on a new connection.
-	nextHopTrips, readTrips = 4, 16
+	// key. That read may need a lookup and the owner, each on a new connection, and the lookup may first wait for the same hop.
+	nextHopTrips, readTrips = 4, 22
 	// maxRoundTrip limits the round trip with which a server plans, so that its copy gets older than sharedCopyAge.
-	maxRoundTrip = 300 * time.Millisecond
+	maxRoundTrip = 260 * time.Millisecond
 	// deniedHopPause spares the audit log of a next hop that runs an older build, and so denies the request.
 	deniedHopPause = 10 * time.Minute
 	// firstRevocationPoll is the interval until the first read succeeds. It is short, because tokens may have been
