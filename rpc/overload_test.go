@@ -91,9 +91,16 @@ func TestCrowdOfGoClients(t *testing.T) {
 // Under sustained overload, the disk stalls for some writes until their attempts have timed out. Their retries must find
 // out what has happened, and the other operations must not take the server for dead.
 func TestStallUnderOverloadLeavesNoUnknownOutcome(t *testing.T) {
+	const ms = time.Millisecond
+	// During the first timeout, only the length of the queue tells the overload from a burst.
+	for _, after := range []time.Duration{4300 * ms, 7000 * ms, 5000 * ms, 4000 * ms}[:testtier.Pick(1, 4)] {
+		stallUnderOverload(t, after)
+	}
+}
+
+func stallUnderOverload(t *testing.T, after time.Duration) {
 	const perOp, clients, stalledWrites = 2 * time.Millisecond, 3, 20
-	// For the first timeout, the overload could be a burst, whose writes wait for as long as they can still finish.
-	const sustained = int64(7 * time.Second / perOp)
+	sustained := int64(after / perOp)
 	bubble(t, func(t *testing.T) {
 		var executed, retried, failed atomic.Int64
 		capacity := &doortest.Limited{PerOp: perOp}
@@ -115,7 +122,7 @@ func TestStallUnderOverloadLeavesNoUnknownOutcome(t *testing.T) {
 					all.Go(func() {
 						if _, err := c.Put(t.Context(), key(i), nil, node.LevelQuorum); err != nil && !isOverload(err) {
 							if n := failed.Add(1); n == 1 {
-								t.Error(err)
+								t.Errorf("stall after %v: %v", after, err)
 							}
 						}
 					})

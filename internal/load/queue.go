@@ -28,6 +28,9 @@ type queue struct {
 	// room to spare.
 	standing        bool
 	formed, emptied time.Duration
+
+	arrived      time.Duration // when the latest waiter did
+	lastingUntil time.Duration // see TooLateToWrite
 }
 
 type waiter struct {
@@ -97,7 +100,7 @@ func (c *Client) enqueue(least, most Cost) (Ticket, *waiter) {
 	if t, ok := c.tryAcquire(least, most, now); ok {
 		return t, nil
 	}
-	q.arrivals++
+	q.arrivals, q.arrived = q.arrivals+1, now
 	w := &waiter{
 		client: c, room: max(least, min(most, a.share())), since: now, admitted: make(chan Ticket, 1),
 		rank: max(c.served, q.rank-int64(headStart)), arrival: q.arrivals,

@@ -96,10 +96,52 @@ func (c *Client) TooLate(p Patience, now time.Time) bool {
 	return !now.Before(c.admission.latest(p))
 }
 
-// LateReserve returns the time that a write must have left in a program that runs late and has the given grace.
-// Otherwise the program would not see the response in time. The grace allows for the worst case, which would refuse
-// most writes of a burst, because starting their goroutines makes the program late for a moment.
-func LateReserve(timeout, grace time.Duration) time.Duration { return min(grace/2, timeout/2) }
+// CancelIfTooLate cancels the ticket of an operation in the Go client that must be refused, and reports whether it has.
+//
+// All operations wait in that queue, so its length reveals lasting overload before its age does: if a new operation
+// would need its whole steady wait too, refusing this one only makes room for another that has more time left.
+func (t *Ticket) CancelIfTooLate(p Patience) bool {
+	if time.Since(p.since) < p.steady {
+		return false
+	}
+	a := t.client.admission
+	now := a.lock()
+	late := !a.start.Add(now).Before(a.latest(p)) || t.client.expectedWait(now) > p.steady
+	if late { // refusals are quick, and would make the queue appear to drain fast
+		dequeued := &a.usage[a.period&1].dequeued
+		*dequeued -= min(*dequeued, t.room, maxCost)
+	}
+	a.mu.Unlock()
+	if late {
+		t.Cancel()
+	}
+	return late
+}
+
+// TooLateToWrite reports whether a program that runs late, and has the given grace, might not see the response to a
+// write in time.
+//
+// Under lasting overload, the program stays late, so the write must have time for the worst case. That would refuse most
+// writes of a burst, because starting their goroutines makes the program late for a moment.
+func (c *Client) TooLateToWrite(p Patience, grace time.Duration) bool {
+	if grace == 0 {
+		return false
+	}
+	a, q := c.admission, &c.admission.queue
+	now := a.lock()
+	defer a.mu.Unlock()
+	waited := a.start.Add(now).Sub(p.since)
+	left := p.timeout - waited
+	growing := waited >= p.timeout/4 && now-q.arrived < p.timeout/20 && c.expectedWait(now) > left
+	if !growing && now >= q.lastingUntil {
+		return left < min(grace, p.timeout)/2
+	}
+	if left >= 2*grace {
+		return false
+	}
+	q.lastingUntil = now + p.timeout // refusals empty the queue, which would then look like that of a new burst
+	return true
+}
 
 // latest returns when a waiting request must be refused. The caller holds the lock.
 func (a *Admission) latest(p Patience) time.Time {

@@ -3,6 +3,7 @@ package load
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -214,6 +215,45 @@ func TestLanePausesAfterASlowHugeValue(t *testing.T) {
 			_, err := c.Lane(hugeCost).Await(t.Context(), hugeCost, hugeCost, Patience{})
 			if waited := time.Since(began); err != nil || waited != took+pause {
 				t.Errorf("after a value that took %v, the next got %v after %v", took, err, waited)
+			}
+		})
+	}
+}
+
+// A program that runs late sends the writes of a burst. Under lasting overload, it refuses those that could time out.
+func TestLateProgramTellsBurstFromOverload(t *testing.T) {
+	const perWrite, timeout, grace = 2 * time.Millisecond, 4 * time.Second, 1500 * time.Millisecond
+	for name, test := range map[string]struct {
+		writes   int
+		interval time.Duration
+	}{
+		"burst":    {int(timeout * 3 / 4 / perWrite), 0},
+		"overload": {int(3 * 3 * timeout / perWrite), perWrite / 3},
+	} {
+		raced.Bubble(t, func(t *testing.T) {
+			client, server := new(Admission).NewClient(Tolerance(UsualTimeout)), &bottleneck{perCommand: perWrite}
+			var all sync.WaitGroup
+			var sent, risky atomic.Int64
+			for range test.writes {
+				all.Go(func() {
+					began := time.Now()
+					ticket, _ := client.Await(t.Context(), 5*Write, 5*Write, Patience{}) // it waits without a limit
+					if client.TooLateToWrite(ForOperation(began, timeout), grace) {
+						ticket.Cancel()
+						return
+					}
+					sent.Add(1)
+					if timeout-time.Since(began) < 2*grace-timeout/10 {
+						risky.Add(1)
+					}
+					server.execute(1)
+					ticket.Release()
+				})
+				time.Sleep(test.interval)
+			}
+			all.Wait()
+			if burst := test.interval == 0; burst && int(sent.Load()) < test.writes || !burst && (risky.Load() > 0 || int(sent.Load()) < test.writes/3) {
+				t.Errorf("%s: %d of %d writes were sent, %d of them with little time left", name, sent.Load(), test.writes, risky.Load())
 			}
 		})
 	}

@@ -75,11 +75,10 @@ func (a *attempts) attemptInTurn(ctx context.Context, now time.Time) (s *server,
 		result, err = a.attempt(ctx, s, entry, now)
 		return s, entry, result, err
 	}
-	since := now
+	patience := load.ForOperation(now, a.deadline.Sub(now))
 	if a.refused { // A second wait must not use up the time that the first one has kept for a stall.
-		since = a.deadline.Add(-a.timeout())
+		patience = a.patience()
 	}
-	patience := load.ForOperation(since, a.deadline.Sub(since))
 	ticket, waited, err := a.awaitTurn(ctx, s, patience)
 	if waited && err == nil && entry == nil && a.report.Attempts == 0 {
 		// Earlier operations have probably found the owner meanwhile, and a direct call costs the ring much less.
@@ -97,7 +96,7 @@ func (a *attempts) attemptInTurn(ctx context.Context, now time.Time) (s *server,
 	if waited {
 		now = time.Now()
 	}
-	if a.tooLateToWrite(now) {
+	if a.tooLateToWrite(s) {
 		ticket.Cancel()
 		// Without a delay, a crowd that loops would spend all its CPU time on refusals, and would stay late.
 		_ = a.c.pause(ctx, time.Until(a.start.Add(a.deadline.Sub(a.start)/2))) // the write is refused in any case
@@ -122,14 +121,17 @@ func (a *attempts) awaitTurn(ctx context.Context, s *server, patience load.Patie
 		s.admission.Throttle(0)
 	}
 	cost, failures := a.cost(), s.failures.Load()
-	if ticket, ok := s.admission.TryAcquire(cost); ok {
+	ticket, immediate := s.admission.TryAcquire(cost)
+	if immediate && !a.refused { // after a refusal, the operation has already waited at the server
 		return ticket, false, nil
 	}
-	ticket, err = s.admission.Await(ctx, cost, cost, load.Until(a.deadline))
+	if !immediate {
+		ticket, err = s.admission.Await(ctx, cost, cost, load.Until(a.deadline))
+	}
 	switch {
 	case s.failures.Load() > failures:
 		err = wire.Unreachable(s.addr, "earlier operations have failed", false)
-	case errors.Is(err, load.ErrOverloaded), err == nil && s.admission.TooLate(patience, time.Now()):
+	case errors.Is(err, load.ErrOverloaded), err == nil && ticket.CancelIfTooLate(patience):
 		err = wire.ErrOverloaded
 	case errors.Is(err, context.DeadlineExceeded):
 		err = fmt.Errorf("%w: %w: %w", wire.ErrNotSent, wire.ErrOverloaded, err)
@@ -144,13 +146,18 @@ func (a *attempts) awaitTurn(ctx context.Context, s *server, patience load.Patie
 
 // tooLateToWrite reports whether this program runs so late that it would not see the response to a write in time. A
 // refusal is better than an unknown outcome. It applies only to a crowd, whose remaining attempts keep the servers busy.
-func (a *attempts) tooLateToWrite(now time.Time) bool {
-	return !a.op.Reads() && a.deadline.Sub(now) < load.LateReserve(a.deadline.Sub(a.start), crowdLateness{a.c.lateness}.Grace(""))
+func (a *attempts) tooLateToWrite(s *server) bool {
+	return !a.op.Reads() && s.admission.TooLateToWrite(a.patience(), crowdLateness{a.c.lateness}.Grace(""))
 }
 
 // retriesRefusal reports whether an operation has enough time for another attempt at an overloaded server.
 func (a *attempts) retriesRefusal() bool {
 	return time.Until(a.deadline) > load.RetryTime(a.timeout(), a.c.cfg.AttemptTimeout)
+}
+
+// patience returns the Patience of the whole operation.
+func (a *attempts) patience() load.Patience {
+	return load.ForOperation(a.deadline.Add(-a.timeout()), a.timeout())
 }
 
 // timeout returns the time that the operation has had until its deadline, apart from any wait for a quorum.

@@ -71,8 +71,8 @@ func TestLateCrowdRefusesWritesThatWouldTimeOut(t *testing.T) {
 	} {
 		attemptsInFlight.Add(test.others)
 		now := time.Now()
-		a := attempts{c: &Client{lateness: runsLate{}}, op: node.Op{Kind: test.kind}, start: now.Add(-time.Second), deadline: now.Add(test.left)}
-		if got := a.tooLateToWrite(now); got != test.refused {
+		a := attempts{c: &Client{lateness: runsLate{}, cfg: ClientConfig{Timeout: time.Minute}}, op: node.Op{Kind: test.kind}, start: now.Add(-time.Second), deadline: now.Add(test.left)}
+		if got := a.tooLateToWrite(&server{admission: newAdmission()}); got != test.refused {
 			t.Errorf("%s: got %v, want %v", name, got, test.refused)
 		}
 		attemptsInFlight.Add(-test.others)
