@@ -171,10 +171,8 @@ func (a *app) restoreConflict(ctx context.Context, c client, copies []*conflict.
 }
 
 func (a *app) discardConflicts(ctx context.Context, c client, all []*conflict.Conflict) error {
-	for _, x := range all {
-		if err := x.Discard(ctx, c); err != nil {
-			return err
-		}
+	if err := conflict.DiscardAll(ctx, c, all); err != nil {
+		return err
 	}
 	n := int64(len(distinct(all)))
 	if a.JSON() {
@@ -196,15 +194,18 @@ func (a *app) scanOrphans(ctx context.Context, c client, all []*conflict.Conflic
 		isKeeper := func(p doctor.Process) bool { return p.ID == x.Keeper && p.State == doctor.Alive }
 		kept[x.ID()] = kept[x.ID()] || slices.ContainsFunc(view.Processes, isKeeper)
 	}
-	for _, x := range distinct(all) {
-		if kept[x.ID()] || !only(x.Key) {
-			continue
+	orphans := slices.DeleteFunc(distinct(all), func(x *conflict.Conflict) bool { return kept[x.ID()] || !only(x.Key) })
+	// Bound: each turn reads at least one conflict.
+	for len(orphans) > 0 {
+		records, errs := conflict.NextRecords(ctx, c, orphans)
+		for i, r := range records {
+			if x := orphans[i]; errs[i] != nil {
+				a.Note(`The export lacks a conflict of %s: %v. Run "chord conflicts get %s" to read it.`, format.QuoteKey(x.Key), errs[i], x.ID())
+			} else if err := fn(r); err != nil {
+				return err
+			}
 		}
-		if r, err := x.Record(ctx, c); err != nil {
-			a.Note(`The export lacks a conflict of %s: %v. Run "chord conflicts get %s" to read it.`, format.QuoteKey(x.Key), err, x.ID())
-		} else if err := fn(r); err != nil {
-			return err
-		}
+		orphans = orphans[len(records):]
 	}
 	return nil
 }

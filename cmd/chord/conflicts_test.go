@@ -256,9 +256,20 @@ func TestExportHasManyConflictsOfDepartedPeer(t *testing.T) {
 		for _, p := range r.peers[:2] {
 			memnet.Connect(memnet.Link{Delay: 100 * time.Millisecond}, memnet.Clients, p.Host)
 		}
+		began := time.Now()
 		got, notes := r.run(0, 5*time.Minute, "", "export --set-aside --timeout 1s --server "+r.peers[0].cfg.Listen)
-		if n := strings.Count(got, "\n"); n != keys {
-			t.Errorf("exported %d of %d conflicts: %s", n, keys, notes)
+		// A round trip for each conflict would take 100 s.
+		if n, took := strings.Count(got, "\n"), time.Since(began); n != keys || took > 20*time.Second {
+			t.Errorf("exported %d of %d conflicts in %v: %s", n, keys, took, notes)
+		}
+		discard := "conflicts discard"
+		for _, c := range r.conflicts("") {
+			discard += " " + c.ID
+		}
+		began = time.Now()
+		got, _ = r.run(0, 5*time.Minute, "", discard)
+		if took := time.Since(began); !strings.Contains(got, "500 conflicts") || took > 20*time.Second {
+			t.Errorf("got %q after %v", got, took)
 		}
 	})
 }

@@ -23,7 +23,10 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/chordkv/chord/internal/contract/forced"
 	"github.com/chordkv/chord/internal/dataformat/keyspace"
@@ -130,6 +133,25 @@ func (c *Conflict) Record(ctx context.Context, from chunk.Ring) (r node.Record, 
 	return r, err
 }
 
+// maxConcurrent limits the requests for different conflicts. One at a time, thousands would take minutes on a long link.
+const maxConcurrent = 64
+
+// NextRecords calls Record for the first few conflicts concurrently, and for at least one.
+func NextRecords(ctx context.Context, from chunk.Ring, conflicts []*Conflict) ([]node.Record, []error) {
+	const maxBytes = 256 << 10 // a link of 1 Mbit/s carries that in two seconds
+	n := 1
+	for size := conflicts[0].Bytes; n < min(len(conflicts), maxConcurrent) && size+conflicts[n].Bytes <= maxBytes; n++ {
+		size += conflicts[n].Bytes
+	}
+	records, errs := make([]node.Record, n), make([]error, n)
+	var reads sync.WaitGroup
+	for i, c := range conflicts[:n] {
+		reads.Go(func() { records[i], errs[i] = c.Record(ctx, from) })
+	}
+	reads.Wait()
+	return records, errs
+}
+
 // Read returns the bytes of a plain or chunked value, and their number. The argument r is the result of reading the key.
 func Read(ctx context.Context, from chunk.Ring, key []byte, r node.Result) (_ io.ReadCloser, size int64, _ error) {
 	if !r.Manifest {
@@ -152,6 +174,21 @@ func (c *Conflict) Discard(ctx context.Context, from chunk.Ring) error {
 		}
 	}
 	return nil
+}
+
+// DiscardAll calls Discard concurrently, and returns the first error.
+func DiscardAll(ctx context.Context, from chunk.Ring, conflicts []*Conflict) error {
+	group, failed := errgroup.WithContext(ctx)
+	group.SetLimit(maxConcurrent)
+	for _, c := range conflicts {
+		group.Go(func() error {
+			if err := failed.Err(); err != nil {
+				return err
+			}
+			return c.Discard(ctx, from) // to cancel it would leave the value behind
+		})
+	}
+	return group.Wait()
 }
 
 // List returns the ring's conflicts from old to new, once for each keeper.
