@@ -36,6 +36,7 @@ const (
 	keysPerServer = 30
 	burstFor      = 10 * time.Second
 	burstFactor   = 5
+	warmRounds    = 3 // rounds without an error, before the capacity counts as known
 )
 
 // largeRing is an encrypted ring of real servers with default settings, which share this machine.
@@ -201,16 +202,23 @@ func (r *largeRing) client() *rpc.Client {
 // burst measures how many writes the ring completes for waiting clients, and then offers burstFactor times as many.
 func (r *largeRing) burst() {
 	c := r.client()
-	var offered, done atomic.Int64
+	var offered, done, failed atomic.Int64
 	put := func() {
 		key := fmt.Append(nil, "burst:", offered.Add(1)%10_000)
 		if _, err := c.Put(r.t.Context(), key, make([]byte, 100), node.LevelQuorum); err == nil {
 			done.Add(1)
+		} else {
+			failed.Add(1)
 		}
 	}
 	var writers sync.WaitGroup
-	for range 2 { // the first round opens the connections
-		done.Store(0)
+	// The first rounds mostly open connections, and would show a tiny capacity.
+	var capacity float64
+	for began, faultless := time.Now(), 0; faultless < warmRounds; {
+		if time.Since(began) > formWithin {
+			r.t.Errorf("writes of waiting clients still fail after %v", formWithin)
+			return
+		}
 		end := time.Now().Add(burstFor / 2)
 		for range 2 * len(r.servers) {
 			writers.Go(func() {
@@ -220,11 +228,12 @@ func (r *largeRing) burst() {
 			})
 		}
 		writers.Wait()
-	}
-	capacity := float64(done.Swap(0)) / (burstFor / 2).Seconds()
-	if capacity == 0 {
-		r.t.Error("the ring has completed no write")
-		return
+		capacity = max(capacity, float64(done.Swap(0))/(burstFor/2).Seconds())
+		if n := failed.Swap(0); n == 0 {
+			faultless++
+		} else {
+			r.t.Logf("%d writes of waiting clients have failed in the round until %v", n, time.Since(began).Round(time.Second))
+		}
 	}
 	started := 0
 	for began := time.Now(); time.Since(began) < burstFor; time.Sleep(10 * time.Millisecond) {
