@@ -149,6 +149,11 @@ func NextRecords(ctx context.Context, from chunk.Ring, conflicts []*Conflict) ([
 		reads.Go(func() { records[i], errs[i] = c.Record(ctx, from) })
 	}
 	reads.Wait()
+	for i, c := range conflicts[:n] {
+		if errs[i] != nil && n > 1 { // on a thin link, it may have timed out behind the others
+			records[i], errs[i] = c.Record(ctx, from)
+		}
+	}
 	return records, errs
 }
 

@@ -94,9 +94,8 @@ func (c *Client) send(ctx context.Context, s *server, op node.Op, direct, awaitE
 	}
 	result, err := c.call(ctx, s, call, deadline, latest)
 	// A server that is still responding to other attempts is busy. To record a failure would fail the operations that
-	// wait for it, and would send all others on a detour. Nor does an attempt prove anything that had little time left.
-	shortened := time.Duration(left)*time.Millisecond < min(c.cfg.AttemptTimeout, c.cfg.Timeout)/2
-	if busy := errors.Is(err, context.DeadlineExceeded) && (shortened || s.respondedWithin(c.cfg.AttemptTimeout/8)); !busy {
+	// wait for it, and would send all others on a detour.
+	if busy := errors.Is(err, context.DeadlineExceeded) && s.respondedWithin(c.cfg.AttemptTimeout/8); !busy {
 		c.recordHealth(ctx, s, err)
 	}
 	return result, err
