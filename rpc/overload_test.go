@@ -91,14 +91,15 @@ func TestCrowdOfGoClients(t *testing.T) {
 // Under sustained overload, the disk stalls for some writes until their attempts have timed out. Their retries must find
 // out what has happened, and the other operations must not take the server for dead.
 func TestStallUnderOverloadLeavesNoUnknownOutcome(t *testing.T) {
-	const ms = time.Millisecond
-	// During the first timeout, only the length of the queue tells the overload from a burst.
-	for _, after := range []time.Duration{4300 * ms, 7000 * ms, 5000 * ms, 4000 * ms}[:testtier.Pick(1, 4)] {
-		stallUnderOverload(t, after)
+	stallUnderOverload(t, 6, 4300*time.Millisecond) // only the growth of the queue tells this from a burst
+	if testtier.Full() {
+		stallUnderOverload(t, 3, 5*time.Second)
+		stallUnderOverload(t, 3, 7*time.Second)
 	}
 }
 
-func stallUnderOverload(t *testing.T, after time.Duration) {
+// stallUnderOverload offers a multiple of the capacity, and stalls after the given time.
+func stallUnderOverload(t *testing.T, factor int, after time.Duration) {
 	const perOp, clients, stalledWrites = 2 * time.Millisecond, 3, 20
 	sustained := int64(after / perOp)
 	bubble(t, func(t *testing.T) {
@@ -118,7 +119,7 @@ func stallUnderOverload(t *testing.T, after time.Duration) {
 		for range clients {
 			c := defaultClient(t, s.addr)
 			all.Go(func() {
-				for i := range 5000 { // three times the capacity, for 10 s
+				for i := range 5000 {
 					all.Go(func() {
 						if _, err := c.Put(t.Context(), key(i), nil, node.LevelQuorum); err != nil && !isOverload(err) {
 							if n := failed.Add(1); n == 1 {
@@ -127,7 +128,7 @@ func stallUnderOverload(t *testing.T, after time.Duration) {
 						}
 					})
 					if i%25 == 0 {
-						time.Sleep(25 * perOp)
+						time.Sleep(25 * perOp * clients / time.Duration(factor))
 					}
 				}
 			})

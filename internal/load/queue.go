@@ -13,6 +13,9 @@ const headStart = 32 * Write
 // has arrived together, but cannot keep a large request waiting for many rounds.
 const maxHandicap = 8 * Write
 
+// refill is the part of a queue that must arrive to count as continued demand. A trickle beside a burst does not.
+const refill = 16
+
 // queue implements start-time fair queueing. Client.served counts the work that a client has queued, and a request's
 // rank is that count when it arrives. A client that has been idle is credited with at most headStart.
 type queue struct {
@@ -29,7 +32,8 @@ type queue struct {
 	standing        bool
 	formed, emptied time.Duration
 
-	arrived      time.Duration // when the latest waiter did
+	fresh        int           // arrivals since refilled
+	refilled     time.Duration // when they last amounted to a refill
 	lastingUntil time.Duration // see TooLateToWrite
 }
 
@@ -100,7 +104,11 @@ func (c *Client) enqueue(least, most Cost) (Ticket, *waiter) {
 	if t, ok := c.tryAcquire(least, most, now); ok {
 		return t, nil
 	}
-	q.arrivals, q.arrived = q.arrivals+1, now
+	q.arrivals++
+	q.fresh++
+	if q.fresh*refill >= len(q.waiters) {
+		q.fresh, q.refilled = 0, now
+	}
 	w := &waiter{
 		client: c, room: max(least, min(most, a.share())), since: now, admitted: make(chan Ticket, 1),
 		rank: max(c.served, q.rank-int64(headStart)), arrival: q.arrivals,

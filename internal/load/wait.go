@@ -10,7 +10,8 @@ import "time"
 //   - A queue that has just formed may be a burst, which ends by itself. Its requests wait for as long as they can
 //     still finish.
 //   - A queue that outlasts the timeout means lasting overload. Waiting longer would then serve no additional request,
-//     so each keeps enough time for a stall or a failover.
+//     so each keeps enough time for a stall or a failover. The Go client recognizes that sooner, by a queue that is
+//     too long and keeps being refilled.
 
 const (
 	// UsualTimeout is that of an attempt of the Go client.
@@ -98,15 +99,14 @@ func (c *Client) TooLate(p Patience, now time.Time) bool {
 
 // CancelIfTooLate cancels the ticket of an operation in the Go client that must be refused, and reports whether it has.
 //
-// All operations wait in that queue, so its length reveals lasting overload before its age does: if a new operation
-// would need its whole steady wait too, refusing this one only makes room for another that has more time left.
+// If new operations would need their whole steady wait too, refusing this one makes room for one that has more time left.
 func (t *Ticket) CancelIfTooLate(p Patience) bool {
 	if time.Since(p.since) < p.steady {
 		return false
 	}
 	a := t.client.admission
 	now := a.lock()
-	late := !a.start.Add(now).Before(a.latest(p)) || t.client.expectedWait(now) > p.steady
+	late := !a.start.Add(now).Before(a.latest(p)) || t.client.backedUp(p, p.steady, now)
 	if late { // refusals are quick, and would make the queue appear to drain fast
 		dequeued := &a.usage[a.period&1].dequeued
 		*dequeued -= min(*dequeued, t.room, maxCost)
@@ -130,17 +130,23 @@ func (c *Client) TooLateToWrite(p Patience, grace time.Duration) bool {
 	a, q := c.admission, &c.admission.queue
 	now := a.lock()
 	defer a.mu.Unlock()
-	waited := a.start.Add(now).Sub(p.since)
-	left := p.timeout - waited
-	growing := waited >= p.timeout/4 && now-q.arrived < p.timeout/20 && c.expectedWait(now) > left
-	if !growing && now >= q.lastingUntil {
+	left := p.since.Add(p.timeout).Sub(a.start.Add(now))
+	lasting := now < q.lastingUntil || q.standing && now-q.formed > p.timeout || c.backedUp(p, left, now)
+	if !lasting {
 		return left < min(grace, p.timeout)/2
 	}
 	if left >= 2*grace {
 		return false
 	}
-	q.lastingUntil = now + p.timeout // refusals empty the queue, which would then look like that of a new burst
+	q.lastingUntil = max(q.lastingUntil, now+p.timeout) // refusals empty the queue, which would then look like that of a new burst
 	return true
+}
+
+// backedUp reports whether requests keep arriving, although the queue is already longer than the given wait. The rate of
+// a young queue is too low to tell. The caller holds the lock.
+func (c *Client) backedUp(p Patience, wait, now time.Duration) bool {
+	q := &c.admission.queue
+	return now-q.formed >= p.timeout/4 && now-q.refilled < p.timeout/10 && c.expectedWait(now) > wait
 }
 
 // latest returns when a waiting request must be refused. The caller holds the lock.

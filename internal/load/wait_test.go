@@ -220,41 +220,86 @@ func TestLanePausesAfterASlowHugeValue(t *testing.T) {
 	}
 }
 
-// A program that runs late sends the writes of a burst. Under lasting overload, it refuses those that could time out.
-func TestLateProgramTellsBurstFromOverload(t *testing.T) {
-	const perWrite, timeout, grace = 2 * time.Millisecond, 4 * time.Second, 1500 * time.Millisecond
-	for name, test := range map[string]struct {
-		writes   int
-		interval time.Duration
-	}{
-		"burst":    {int(timeout * 3 / 4 / perWrite), 0},
-		"overload": {int(3 * 3 * timeout / perWrite), perWrite / 3},
-	} {
-		raced.Bubble(t, func(t *testing.T) {
-			client, server := new(Admission).NewClient(Tolerance(UsualTimeout)), &bottleneck{perCommand: perWrite}
-			var all sync.WaitGroup
-			var sent, risky atomic.Int64
-			for range test.writes {
-				all.Go(func() {
-					began := time.Now()
-					ticket, _ := client.Await(t.Context(), 5*Write, 5*Write, Patience{}) // it waits without a limit
-					if client.TooLateToWrite(ForOperation(began, timeout), grace) {
-						ticket.Cancel()
-						return
-					}
-					sent.Add(1)
-					if timeout-time.Since(began) < 2*grace-timeout/10 {
-						risky.Add(1)
-					}
-					server.execute(1)
-					ticket.Release()
-				})
-				time.Sleep(test.interval)
-			}
-			all.Wait()
-			if burst := test.interval == 0; burst && int(sent.Load()) < test.writes || !burst && (risky.Load() > 0 || int(sent.Load()) < test.writes/3) {
-				t.Errorf("%s: %d of %d writes were sent, %d of them with little time left", name, sent.Load(), test.writes, risky.Load())
-			}
-		})
+// lateProgram sends writes as the Go client does in a program that runs late.
+type lateProgram struct {
+	client Client
+	server *bottleneck
+	all    sync.WaitGroup
+
+	sent, refused, risky atomic.Int64
+}
+
+const lateWrite, lateTimeout, lateGrace = 2 * time.Millisecond, 4 * time.Second, 1500 * time.Millisecond
+
+func newLateProgram() *lateProgram {
+	return &lateProgram{client: new(Admission).NewClient(Tolerance(UsualTimeout)), server: &bottleneck{perCommand: lateWrite}}
+}
+
+func (l *lateProgram) write(t *testing.T, timeout time.Duration) {
+	began := time.Now()
+	p := ForOperation(began, timeout)
+	ticket, _ := l.client.Await(t.Context(), 5*Write, 5*Write, Patience{}) // it waits without a limit
+	if late := ticket.CancelIfTooLate(p); late || l.client.TooLateToWrite(p, lateGrace) {
+		ticket.Cancel()
+		l.refused.Add(1)
+		return
 	}
+	l.sent.Add(1)
+	if timeout-time.Since(began) < 2*lateGrace-timeout/10 {
+		l.risky.Add(1)
+	}
+	l.server.execute(1)
+	ticket.Release()
+}
+
+// offer starts writes at an interval.
+func (l *lateProgram) offer(t *testing.T, writes int, interval, timeout time.Duration) {
+	for range writes {
+		l.all.Go(func() { l.write(t, timeout) })
+		time.Sleep(interval)
+	}
+}
+
+// The first part of the burst has a shorter timeout than the rest needs, and other writes trickle in.
+func TestLateProgramSendsItsBurst(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
+		l := newLateProgram()
+		l.offer(t, int(lateTimeout*3/4/lateWrite), 0, lateTimeout)
+		time.Sleep(lateWrite)
+		l.offer(t, int(2*lateTimeout/lateWrite), 0, 5*lateTimeout)
+		l.offer(t, 100, lateTimeout/100, 5*lateTimeout)
+		l.all.Wait()
+		if n := l.refused.Load(); n > 0 {
+			t.Errorf("%d writes were refused", n)
+		}
+	})
+}
+
+func TestLateProgramKeepsTimeUnderOverload(t *testing.T) {
+	const capacity = int(lateTimeout / lateWrite) // for each timeout
+	raced.Bubble(t, func(t *testing.T) {
+		l := newLateProgram()
+		l.offer(t, 9*capacity, lateWrite/3, lateTimeout)
+		l.all.Wait()
+		if l.risky.Load() > 0 || int(l.sent.Load()) < 3*capacity {
+			t.Errorf("growing queue: %d writes were sent, %d of them with little time left", l.sent.Load(), l.risky.Load())
+		}
+	})
+	raced.Bubble(t, func(t *testing.T) {
+		l, end := newLateProgram(), time.Now().Add(3*lateTimeout)
+		for range capacity * 9 / 20 {
+			l.all.Go(func() {
+				for time.Now().Before(end) {
+					l.write(t, lateTimeout)
+					time.Sleep(lateWrite)
+				}
+			})
+		}
+		time.Sleep(lateTimeout + lateWrite) // until then, it could be a burst
+		l.risky.Store(0)
+		l.all.Wait()
+		if n := l.risky.Load(); n > 0 {
+			t.Errorf("pool of workers: %d writes were sent with little time left", n)
+		}
+	})
 }
