@@ -83,7 +83,7 @@ func compare(t *testing.T, settings func() host.Config, rest time.Duration, size
 				atMost(t, "connections after the commands", r.afterCommands.connections.mean, 1.25*r.idle.connections.mean)
 			}
 			if small := reports[size/4]; small != nil {
-				r.checkGrowth(t, small, limitsFor(settings()))
+				r.checkGrowth(t, small, limitsFor(settings(), size/4))
 			}
 		})
 	}
@@ -94,10 +94,14 @@ type growthLimits struct{ mean, busiest, crash float64 }
 
 // limitsFor returns the limits for servers with the given settings. Peers, and servers without gossip, poll the ring
 // instead of relying on a routing table. With 25 servers, they have far fewer fingers than with 100, so their limits
-// only rule out linear growth.
-func limitsFor(cfg host.Config) growthLimits {
+// only rule out linear growth. So does the limit for a crash if it concerns every server of the smaller ring, which caps
+// its cost there.
+func limitsFor(cfg host.Config, smaller int) growthLimits {
 	if cfg.PeerToPeer || cfg.Gossip == host.Off {
 		return growthLimits{mean: 3, busiest: 3, crash: 3}
+	}
+	if partners := 2 * (cfg.Replicas - 1) * cfg.VNodes; smaller < partners {
+		return growthLimits{mean: 1.5, busiest: 2, crash: 3}
 	}
 	return growthLimits{mean: 1.5, busiest: 2, crash: 2}
 }
