@@ -1,0 +1,74 @@
+package diskfs
+
+import (
+	"bytes"
+	"errors"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// recordingFS creates one recordingFile.
+type recordingFS struct {
+	vfs.FS
+	file *recordingFile
+}
+
+func (f recordingFS) Create(string, vfs.DiskWriteCategory) (vfs.File, error) { return f.file, nil }
+
+// recordingFile keeps what it had received when it was last synced or closed.
+type recordingFile struct {
+	vfs.File
+	fault           error
+	writes          int
+	received, ended []byte
+}
+
+func (f *recordingFile) Write(p []byte) (int, error) {
+	if f.fault != nil {
+		return 0, f.fault
+	}
+	f.writes, f.received = f.writes+1, append(f.received, p...)
+	return len(p), nil
+}
+
+func (f *recordingFile) Sync() error {
+	f.ended = f.received
+	return nil
+}
+
+func (f *recordingFile) SyncData() error            { return f.Sync() }
+func (f *recordingFile) SyncTo(int64) (bool, error) { return false, f.Sync() }
+func (f *recordingFile) Close() error               { return f.Sync() }
+
+func TestTablesAreWrittenInLargeParts(t *testing.T) {
+	const blocks, blockBytes = 100, 4000
+	for name, end := range map[string]func(vfs.File) error{
+		"Sync": vfs.File.Sync, "SyncData": vfs.File.SyncData, "Close": vfs.File.Close,
+		"SyncTo": func(f vfs.File) error {
+			_, err := f.SyncTo(blocks * blockBytes)
+			return err
+		},
+	} {
+		for _, fault := range []error{nil, errors.New("the disk has failed")} {
+			disk := new(recordingFile)
+			table, err := NewPaceFS(recordingFS{file: disk}, 1<<20, func() bool { return false }, nil).Create("1.sst", FlushCategory)
+			var want []byte
+			for i := 0; i < blocks && err == nil; i++ {
+				block := bytes.Repeat([]byte{byte(i)}, blockBytes)
+				want = append(want, block...)
+				_, err = table.Write(block)
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			disk.fault = fault
+			if err := end(table); !errors.Is(err, fault) {
+				t.Errorf("%s: got %v, want %v", name, err, fault)
+			}
+			if fault == nil && (!bytes.Equal(disk.ended, want) || disk.writes > len(want)/tableBuffer+1) {
+				t.Errorf("%s: the disk had %d of %d bytes, from %d writes", name, len(disk.ended), len(want), disk.writes)
+			}
+		}
+	}
+}
