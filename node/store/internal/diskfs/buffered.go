@@ -3,6 +3,7 @@ package diskfs
 import (
 	"bufio"
 	"errors"
+	"sync"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -15,18 +16,27 @@ const tableBuffer = 128 << 10
 type bufferedFile struct {
 	vfs.File
 	buffer *bufio.Writer
+	close  func() error
 }
 
 func newBufferedFile(file vfs.File) *bufferedFile {
-	return &bufferedFile{file, bufio.NewWriterSize(file, tableBuffer)}
+	return &bufferedFile{file, bufio.NewWriterSize(file, tableBuffer), sync.OnceValue(file.Close)}
 }
 
 // Write implements vfs.File.
 func (f *bufferedFile) Write(p []byte) (int, error) { return f.buffer.Write(p) }
 
+// flush closes the file if it fails. Pebble does not after a failed sync, so a full disk would never get the space back.
+func (f *bufferedFile) flush() error {
+	if err := f.buffer.Flush(); err != nil {
+		return errors.Join(err, f.close())
+	}
+	return nil
+}
+
 // Sync implements vfs.File.
 func (f *bufferedFile) Sync() error {
-	if err := f.buffer.Flush(); err != nil {
+	if err := f.flush(); err != nil {
 		return err
 	}
 	return f.File.Sync()
@@ -34,7 +44,7 @@ func (f *bufferedFile) Sync() error {
 
 // SyncData implements vfs.File.
 func (f *bufferedFile) SyncData() error {
-	if err := f.buffer.Flush(); err != nil {
+	if err := f.flush(); err != nil {
 		return err
 	}
 	return f.File.SyncData()
@@ -42,11 +52,11 @@ func (f *bufferedFile) SyncData() error {
 
 // SyncTo implements vfs.File.
 func (f *bufferedFile) SyncTo(length int64) (fullSync bool, err error) {
-	if err := f.buffer.Flush(); err != nil {
+	if err := f.flush(); err != nil {
 		return false, err
 	}
 	return f.File.SyncTo(length)
 }
 
 // Close implements vfs.File.
-func (f *bufferedFile) Close() error { return errors.Join(f.buffer.Flush(), f.File.Close()) }
+func (f *bufferedFile) Close() error { return errors.Join(f.buffer.Flush(), f.close()) }

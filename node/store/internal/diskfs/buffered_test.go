@@ -20,7 +20,7 @@ func (f recordingFS) Create(string, vfs.DiskWriteCategory) (vfs.File, error) { r
 type recordingFile struct {
 	vfs.File
 	fault           error
-	writes          int
+	writes, closes  int
 	received, ended []byte
 }
 
@@ -39,7 +39,11 @@ func (f *recordingFile) Sync() error {
 
 func (f *recordingFile) SyncData() error            { return f.Sync() }
 func (f *recordingFile) SyncTo(int64) (bool, error) { return false, f.Sync() }
-func (f *recordingFile) Close() error               { return f.Sync() }
+
+func (f *recordingFile) Close() error {
+	f.closes++
+	return f.Sync()
+}
 
 func TestTablesAreWrittenInLargeParts(t *testing.T) {
 	const blocks, blockBytes = 100, 4000
@@ -65,6 +69,9 @@ func TestTablesAreWrittenInLargeParts(t *testing.T) {
 			disk.fault = fault
 			if err := end(table); !errors.Is(err, fault) {
 				t.Errorf("%s: got %v, want %v", name, err, fault)
+			}
+			if fault != nil && (disk.closes != 1 || table.Close() == nil || disk.closes != 1) {
+				t.Errorf("%s: the file was closed %d times after the failure", name, disk.closes)
 			}
 			if fault == nil && (!bytes.Equal(disk.ended, want) || disk.writes > len(want)/tableBuffer+1) {
 				t.Errorf("%s: the disk had %d of %d bytes, from %d writes", name, len(disk.ended), len(want), disk.writes)
