@@ -184,6 +184,9 @@ func measureRing(t *testing.T, size int, settings func() host.Config, rest time.
 	for _, command := range commands {
 		measure(command.name, commandTime, func() { command.run(c) })
 	}
+	if cfg := settings(); cfg.Gossip == host.Off { // such a server polls all its ring neighbors until it has purged its tombstones
+		time.Sleep(cfg.TombstoneGrace * 5 / 4)
+	}
 	r.afterCommands = new(c.measure(closeTime, nil, func() {}))
 	t.Logf("after the commands: %v", r.afterCommands)
 	return r
