@@ -80,6 +80,7 @@ type pendingCalls[C batchCall, R batchReply] struct {
 	sent    map[uint64]*waiter[C, R]
 	grace   time.Time // until when progress extends the calls that have not been sent
 	lastSeq uint64
+	oldest  uint64 // the first message with a reply since expireCalls last ran; 0 if there is none
 	awaited uint64 // the first Gathered call in the last message that had any; 0 once the peer has replied to one
 }
 
@@ -88,10 +89,11 @@ type pendingCalls[C batchCall, R batchReply] struct {
 type waiter[C batchCall, R batchReply] struct {
 	call    C
 	bytes   int
-	until   time.Time // the deadline; zero if only the caller's context limits the call
-	latest  time.Time // progress does not extend the call beyond this time
-	grace   time.Time // until when progress extends the call, once it has been sent
-	message uint64    // the number of its message in the stream, counted from 1
+	until   time.Time     // the deadline; zero if only the caller's context limits the call
+	latest  time.Time     // nothing extends the call beyond this time
+	grace   time.Time     // until when progress extends the call, once it has been sent
+	message uint64        // the number of its message in the stream, counted from 1
+	renewal time.Duration // see renew
 	seq     uint64
 	state   waiterState
 	reply   R
@@ -150,12 +152,15 @@ func (b *batcher[C, R]) Call(ctx context.Context, c C, bytes int) (reply R, err 
 }
 
 // CallUntil is like Call, but also fails the call at the given deadline. That is cheaper than a context with a
-// deadline, because all calls share one timer; see expireCalls. While the stream reports progress, the call may wait
-// until latest instead.
+// deadline, because all calls share one timer; see expireCalls. While the stream reports progress or answers earlier
+// calls, the call may wait until latest instead.
 func (b *batcher[C, R]) CallUntil(ctx context.Context, until, latest time.Time, c C, bytes int) (reply R, err error) {
 	b = b.carrier(1, bytes, func(int) C { return c })
 	w := b.waiters.Get().(*waiter[C, R])
 	w.call, w.bytes, w.until, w.latest, w.state, w.pace = c, bytes, until, latest, queued, balanced
+	if latest.After(until) && c.SmallReply() {
+		w.renewal = time.Until(until) / 2
+	}
 	if err := b.enqueue(ctx, bytes, w); err != nil {
 		return reply, err
 	}

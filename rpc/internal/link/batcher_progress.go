@@ -8,7 +8,7 @@ import (
 )
 
 // A call whose attempt has timed out stays pending while the bytes that it waits for are moving; see package progress.
-// A stream on a fast link reports no progress, so its calls expire on time.
+// A stream on a fast link reports no progress, so only a backlog extends its calls; see renew.
 
 const (
 	// maxOverdueBytes limits the calls that still wait for room in the queue after their timeouts. An owner commits

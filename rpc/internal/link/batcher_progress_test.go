@@ -9,6 +9,7 @@ import (
 	"github.com/chordkv/chord/internal/contract/lateness"
 	"github.com/chordkv/chord/internal/contract/progress"
 	"github.com/chordkv/chord/internal/testutil/raced"
+	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/internal/frames"
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
@@ -111,6 +112,50 @@ func TestLatenessExtendsAttempts(t *testing.T) {
 			_, err := g.CallUntil(t.Context(), began.Add(timeout), began.Add(latest), new(wire.OpCall), 1)
 			if took := time.Since(began); !errors.Is(err, context.DeadlineExceeded) || (took-want).Abs() > expiryInterval {
 				t.Errorf("with a grace of %v: got %v after %v, want a timeout after %v", grace, err, took, want)
+			}
+		})
+	}
+}
+
+// Five calls have a message each. One is never answered, and the others are answered one at a time.
+func TestOnlyRepliesToEarlierCallsExtendAnAttempt(t *testing.T) {
+	const timeout, interval, calls = 2 * time.Second, 800 * time.Millisecond, 5
+	for _, test := range []struct {
+		kind         node.Kind
+		unanswered   uint64
+		latest, want time.Duration
+	}{
+		{node.OpGet, calls, time.Minute, timeout},
+		{node.OpPut, 1, time.Minute, timeout},
+		{node.OpPut, 3, time.Minute, 2*interval + timeout/2},
+		{node.OpPut, calls, time.Minute, 4*interval + timeout/2},
+		{node.OpPut, calls, 3 * time.Second, 3 * time.Second},
+	} {
+		raced.Bubble(t, func(t *testing.T) {
+			g, began := newBatching(), time.Now()
+			defer g.Close()
+			var s *fakeStream
+			ended := make(chan time.Duration, 1)
+			for seq := uint64(1); seq <= calls; seq++ {
+				go func() {
+					_, err := g.CallUntil(t.Context(), began.Add(timeout), began.Add(test.latest), &wire.OpCall{Op: node.Op{Kind: test.kind}}, 1)
+					if seq == test.unanswered && errors.Is(err, context.DeadlineExceeded) {
+						ended <- time.Since(began)
+					}
+				}()
+				if s == nil {
+					s = <-g.streams
+				}
+				<-s.out
+			}
+			for seq := uint64(1); seq <= calls; seq++ {
+				if seq != test.unanswered {
+					time.Sleep(interval)
+					s.answer(seq)
+				}
+			}
+			if took := <-ended; (took - test.want).Abs() > 2*expiryInterval {
+				t.Errorf("call %d timed out after %v, want %v", test.unanswered, took, test.want)
 			}
 		})
 	}

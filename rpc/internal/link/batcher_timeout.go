@@ -28,6 +28,9 @@ func (b *batcher[C, R]) expireCalls() {
 		if w.state == abandoned || !w.expires() {
 			return false
 		}
+		if b.oldest != 0 && (w.state == queued || w.message >= b.oldest) {
+			w.renew(now)
+		}
 		ended := w.context().Err() != nil || w.timedOut(now, grace)
 		if ended {
 			ended = !b.extend(w.context(), w, now)
@@ -55,13 +58,26 @@ func (b *batcher[C, R]) expireCalls() {
 		}
 	}
 
-	b.timed = pending
+	b.timed, b.oldest = pending, 0
 	if pending {
 		time.AfterFunc(expiryInterval, b.expireCalls)
 	}
 	b.mu.Unlock()
 	for _, w := range late {
 		w.wake()
+	}
+}
+
+// renew gives a write half of its timeout again, because the peer has just answered a call that was ahead of it. The write
+// is then waiting behind a backlog, where a retry would wait too, with an unknown outcome. Replies to later messages do
+// not count, because a server whose disk hangs still answers reads. A call that may return a value is not renewed,
+// because another replica can serve a read.
+func (w *waiter[C, R]) renew(now time.Time) {
+	if until := now.Add(w.renewal); w.renewal > 0 && until.After(w.until) {
+		w.until = until
+		if until.After(w.latest) {
+			w.until = w.latest
+		}
 	}
 }
 
