@@ -35,6 +35,7 @@ type queue struct {
 	fresh        int           // arrivals since refilled
 	refilled     time.Duration // when they last amounted to a refill
 	lastingUntil time.Duration // see TooLateToWrite
+	unfitUntil   time.Duration // see Forecast
 }
 
 type waiter struct {

@@ -97,6 +97,18 @@ func (c *Client) TooLate(p Patience, now time.Time) bool {
 	return !now.Before(c.admission.latest(p))
 }
 
+// Forecast precedes the wait of an operation in the Go client. If the queue is growing, and the operation would need its
+// whole timeout, the burst does not fit. Its operations then get only their steady wait, even after refusals have
+// shortened the queue.
+func (c *Client) Forecast(p Patience) {
+	a := c.admission
+	now := a.lock()
+	defer a.mu.Unlock()
+	if len(a.queue.waiters) > 0 && c.backedUp(p, p.timeout, now) {
+		a.queue.unfitUntil = max(a.queue.unfitUntil, now+p.timeout)
+	}
+}
+
 // CancelIfTooLate cancels the ticket of an operation in the Go client that must be refused, and reports whether it has.
 //
 // If new operations would need their whole steady wait too, refusing this one makes room for one that has more time left.
@@ -106,7 +118,7 @@ func (t *Ticket) CancelIfTooLate(p Patience) bool {
 	}
 	a := t.client.admission
 	now := a.lock()
-	late := !a.start.Add(now).Before(a.latest(p)) || t.client.backedUp(p, p.steady, now)
+	late := now < a.queue.unfitUntil || !a.start.Add(now).Before(a.latest(p)) || t.client.backedUp(p, p.steady, now)
 	if late { // refusals are quick, and would make the queue appear to drain fast
 		dequeued := &a.usage[a.period&1].dequeued
 		*dequeued -= min(*dequeued, t.room, maxCost)

@@ -238,6 +238,7 @@ func newLateProgram() *lateProgram {
 func (l *lateProgram) write(t *testing.T, timeout time.Duration) {
 	began := time.Now()
 	p := ForOperation(began, timeout)
+	l.client.Forecast(p)
 	ticket, _ := l.client.Await(t.Context(), 5*Write, 5*Write, Patience{}) // it waits without a limit
 	if late := ticket.CancelIfTooLate(p); late || l.client.TooLateToWrite(p, lateGrace) {
 		ticket.Cancel()
@@ -300,6 +301,35 @@ func TestLateProgramKeepsTimeUnderOverload(t *testing.T) {
 		l.all.Wait()
 		if n := l.risky.Load(); n > 0 {
 			t.Errorf("pool of workers: %d writes were sent with little time left", n)
+		}
+	})
+}
+
+// A burst would take several timeouts. It has stopped growing when its oldest writes have waited for half of theirs.
+func TestBurstThatCannotFitKeepsHalfOfTheTimeout(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
+		l := newLateProgram()
+		var late atomic.Int64
+		const writes = int(3 * lateTimeout / lateWrite)
+		for range writes {
+			l.all.Go(func() {
+				began := time.Now()
+				l.client.Forecast(ForOperation(began, lateTimeout))
+				ticket, _ := l.client.Await(t.Context(), 5*Write, 5*Write, Patience{})
+				if ticket.CancelIfTooLate(ForOperation(began, lateTimeout)) {
+					return
+				}
+				if time.Since(began) > lateTimeout/2 {
+					late.Add(1)
+				}
+				l.server.execute(1)
+				ticket.Release()
+			})
+			time.Sleep(lateTimeout * 2 / 5 / time.Duration(writes))
+		}
+		l.all.Wait()
+		if n := late.Load(); n > 0 {
+			t.Errorf("%d writes were sent with less than half of their timeout left", n)
 		}
 	})
 }

@@ -21,7 +21,7 @@ import (
 const tolerance = 600 * time.Millisecond
 
 // newAdmission returns the admission for the attempts at one server. However long the link is, one DoAll fits,
-// unless the server refuses operations or this program is crowded.
+// unless the server refuses operations or this program sends too much.
 func newAdmission() load.Client {
 	a := new(load.Admission)
 	a.SetFloor(maxInFlight * load.Program)
@@ -42,6 +42,19 @@ var attemptsInFlight atomic.Int64
 func (c *Client) crowded() bool {
 	n := attemptsInFlight.Load()
 	return n > attemptsPerProcessor && c.lateness.Grace("") > 0 && n > attemptsPerProcessor*int64(runtime.GOMAXPROCS(0))
+}
+
+// sendsTooMuch reports whether this program has too many attempts like this one in flight.
+func (a *attempts) sendsTooMuch(s *server) bool {
+	return a.c.crowded() || programValues.excessive(&s.values, a.bytesTo(s))
+}
+
+// bytesTo returns the size of the value, unless it crosses no network on its way to s.
+func (a *attempts) bytesTo(s *server) int {
+	if s.here != nil {
+		return 0
+	}
+	return len(a.op.Value)
 }
 
 // lazyLateness begins to measure when it is first asked. Most clients never have a crowd, and a server contains several,
@@ -102,9 +115,11 @@ func (a *attempts) attemptInTurn(ctx context.Context, now time.Time) (s *server,
 		_ = a.c.pause(ctx, time.Until(a.start.Add(a.deadline.Sub(a.start)/2))) // the write is refused in any case
 		return s, entry, node.Result{}, wire.ErrOverloaded
 	}
+	programValues.begin(&s.values, a.bytesTo(s))
 	attemptsInFlight.Add(1)
 	result, err = a.attempt(ctx, s, entry, now)
-	if errors.Is(err, load.ErrOverloaded) || a.c.crowded() {
+	programValues.end(&s.values, a.bytesTo(s), now, err)
+	if errors.Is(err, load.ErrOverloaded) || a.sendsTooMuch(s) {
 		s.admission.Throttle(ticket.Room())
 	}
 	attemptsInFlight.Add(-1)
@@ -117,7 +132,7 @@ func (a *attempts) attemptInTurn(ctx context.Context, now time.Time) (s *server,
 // It refuses the operation only when that turn comes, or at the deadline. If each of a crowd's operations had a timer
 // for that, thousands would become runnable together, and would delay the responses to the admitted ones.
 func (a *attempts) awaitTurn(ctx context.Context, s *server, patience load.Patience) (ticket load.Ticket, waited bool, err error) {
-	if a.c.crowded() {
+	if a.sendsTooMuch(s) {
 		s.admission.Throttle(0)
 	}
 	cost, failures := a.cost(), s.failures.Load()
@@ -126,11 +141,15 @@ func (a *attempts) awaitTurn(ctx context.Context, s *server, patience load.Patie
 		return ticket, false, nil
 	}
 	if !immediate {
+		s.admission.Forecast(patience)
 		ticket, err = s.admission.Await(ctx, cost, cost, load.Until(a.deadline))
 	}
 	switch {
 	case s.failures.Load() > failures:
 		err = wire.Unreachable(s.addr, "earlier operations have failed", false)
+		if !time.Now().Before(a.deadline) { // the queue has left no time for another server
+			err = fmt.Errorf("%w: %w", wire.ErrOverloaded, err)
+		}
 	case errors.Is(err, load.ErrOverloaded), err == nil && ticket.CancelIfTooLate(patience):
 		err = wire.ErrOverloaded
 	case errors.Is(err, context.DeadlineExceeded):

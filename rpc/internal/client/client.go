@@ -178,10 +178,6 @@ func (c *Client) do(ctx context.Context, op node.Op) (node.Result, error) {
 		a.start = time.Now()
 		a.resetDeadline(ctx, a.start)
 	}
-	// The batcher may still read the operation after the caller has stopped waiting, so it gets a copy.
-	n := len(op.Key)
-	both := append(append(make([]byte, 0, n+len(op.Value)), op.Key...), op.Value...)
-	a.op.Key, a.op.Value = both[:n:n], both[n:]
 	return a.run(ctx)
 }
 

@@ -32,6 +32,7 @@ const electionWait = 1500 * time.Millisecond
 type attempts struct {
 	c        *Client
 	op       node.Op
+	copied   bool    // see copyOp
 	id       ring.ID // the key's ring position; zero if the ring's placement is unknown
 	start    time.Time
 	deadline time.Time
@@ -247,6 +248,7 @@ func (a *attempts) attempt(ctx context.Context, s *server, entry *ownedArc, now 
 		// next attempt finds its result.
 		t.Stamp(&a.op, now, a.deadline)
 	}
+	a.copyOp()
 	awaitElection := a.electing && time.Until(deadline) >= electionWait
 	result, err := a.c.send(ctx, s, a.op, entry != nil, awaitElection, deadline, a.deadline)
 	switch {
@@ -264,6 +266,17 @@ func (a *attempts) attempt(ctx context.Context, s *server, entry *ownedArc, now 
 		a.c.noteNearRead(a.id, len(result.Value))
 	}
 	return result, nil
+}
+
+// copyOp replaces the caller's key and value with copies, because the batcher may still read them after the caller has
+// stopped waiting. An earlier copy would fill the heap of a program whose operations wait for admission.
+func (a *attempts) copyOp() {
+	if a.copied {
+		return
+	}
+	n := len(a.op.Key)
+	both := append(append(make([]byte, 0, n+len(a.op.Value)), a.op.Key...), a.op.Value...)
+	a.op.Key, a.op.Value, a.copied = both[:n:n], both[n:], true
 }
 
 // follow handles a redirect: it drops the stale cache entry, and targets the server that the NotOwnerError names. It
