@@ -101,6 +101,7 @@ func (w *watcher) start() {
 func (w *watcher) read() {
 	defer close(w.stopped)
 	c := w.conn
+	c.compact()
 	for c.in == nil || len(c.in.bytes) < cap(c.in.bytes) || cap(c.in.bytes) < maxReadAhead && c.grow() == nil {
 		err := c.readSome()
 		if c.mayBeHalfClosed(err) {

@@ -67,10 +67,11 @@ type conn struct {
 
 	ahead [][]byte // input that follows in; see readAhead
 
-	in   *buffer // unconsumed input; nil if there is none
-	held int     // bytes reserved in Memory for the first command
-	need int     // the session is not called until this much input is buffered
-	skip int64   // bytes of future input to discard
+	in      *buffer // nil unless there is unconsumed input
+	dropped int     // the bytes at its start that have been consumed
+	held    int     // bytes reserved in Memory for the first command
+	need    int     // the session is not called until this much input is buffered
+	skip    int64   // bytes of future input to discard
 }
 
 // latestRun is the state of a connection's latest run.

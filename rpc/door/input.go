@@ -16,7 +16,7 @@ func (c *conn) waiting() []byte {
 	if c.in == nil {
 		return nil
 	}
-	return c.in.bytes
+	return c.in.bytes[c.dropped:]
 }
 
 // drop discards the first n bytes of input, and recycles the buffer if that empties it.
@@ -25,19 +25,28 @@ func (c *conn) drop(n int) {
 		return
 	}
 	c.late.consumed += int64(n)
-	rest := copy(c.in.bytes, c.in.bytes[n:])
-	if c.in.bytes = c.in.bytes[:rest]; rest == 0 {
+	c.dropped += n
+	if rest := len(c.waiting()); rest == 0 {
 		c.in.recycle()
-		c.in = nil
+		c.in, c.dropped = nil, 0
 		if c.held > 0 {
 			c.release(0)
 		}
 	} else if n > 0 && c.held > 0 && rest < cap(c.in.bytes)/4 {
 		next := make([]byte, rest, max(2*rest, smallBuffer)) // what a large command has left is the next one's
-		copy(next, c.in.bytes)
+		copy(next, c.waiting())
 		c.in.recycle()
-		c.in = &buffer{bytes: next}
+		c.in, c.dropped = &buffer{bytes: next}, 0
 		c.release(min(cap(next), c.held))
+	}
+}
+
+// compact moves the unconsumed input to the start of its buffer, and must precede a read. Doing so after each run would
+// take quadratic time for a long pipeline of commands that each end their run.
+func (c *conn) compact() {
+	if c.dropped > 0 {
+		rest := copy(c.in.bytes, c.waiting())
+		c.in.bytes, c.dropped = c.in.bytes[:rest], 0
 	}
 }
 
@@ -60,6 +69,7 @@ func (c *conn) wait(until time.Time) {
 
 // fill waits until the client sends something, and reads what is there.
 func (c *conn) fill() error {
+	c.compact()
 	if c.in != nil && len(c.in.bytes) == cap(c.in.bytes) {
 		if err := c.grow(); err != nil {
 			return err
@@ -116,8 +126,9 @@ func (c *conn) space() []byte {
 	if c.in == nil {
 		c.in = getBuffer()
 	}
+	c.compact()
 	free := c.in.bytes[len(c.in.bytes):cap(c.in.bytes)]
-	if c.throttled && c.held == 0 { // drop would move a long input after each short run
+	if c.throttled && c.held == 0 { // its runs are short, so more input would only take memory
 		return free[:min(len(free), keptBuffer)]
 	}
 	return free

@@ -20,6 +20,7 @@ func (c *conn) extendInput() {
 	if c.in == nil || c.latest.out != nil || c.held > 0 || c.skip > 0 || c.throttled {
 		return
 	}
+	c.compact()
 	if len(c.in.bytes) == cap(c.in.bytes) && len(c.in.bytes) < longBuffer {
 		c.lengthenBuffer()
 	}

@@ -196,7 +196,7 @@ func (c *conn) startRun() (started bool) {
 	// run that takes nothing is not repeated until more input arrives.
 	run, slow := &c.latest.run, c.latest.run.slow
 	run.slow = 0
-	started = c.parking.session.Start(c.latest.ctx, c.in.bytes, run)
+	started = c.parking.session.Start(c.latest.ctx, c.waiting(), run)
 	run.slow, run.started = slow, false
 	return started
 }
