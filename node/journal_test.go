@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
+	"weak"
 
 	"github.com/chordkv/chord/internal/dataformat/redo"
 	"github.com/chordkv/chord/internal/testutil/testtier"
@@ -268,3 +270,39 @@ func TestJournalInFormat7(t *testing.T) {
 }
 
 func lastWord(id node.RequestID) uint32 { return binary.BigEndian.Uint32(id[12:]) }
+
+// Programs keep arriving, so that each turn writes the keys of the previous one.
+func TestBusyHashTagKeepsNoEarlierTurns(t *testing.T) {
+	const programs, underWay = 200, 10
+	inLoopRing(t, func(r *loopRing) {
+		owner, _ := r.roles("{t}a")
+		var mu sync.Mutex
+		var turns []weak.Pointer[node.Op]
+		owner.SetRunner(func(tag node.Tag, programs [][]byte) (node.Batch, error) {
+			batch, err := runLists(tag, programs)
+			mu.Lock()
+			defer mu.Unlock()
+			turns = append(turns, weak.Make(&batch.Writes[0]))
+			return batch, err
+		}, nil)
+		var all sync.WaitGroup
+		defer all.Wait()
+		for i := range programs {
+			op := r.begin(fmt.Sprintf("push {t}a%d x; push {t}b%d x", i, i))
+			all.Go(func() {
+				if _, err := owner.Serve(r.t.Context(), op); err != nil {
+					r.t.Error(err)
+				}
+			})
+			time.Sleep(delay / 3)
+		}
+		runtime.GC()
+		mu.Lock()
+		defer mu.Unlock()
+		n := len(turns)
+		turns = slices.DeleteFunc(turns, func(p weak.Pointer[node.Op]) bool { return p.Value() == nil })
+		if n < 3*underWay || len(turns) > underWay {
+			r.t.Errorf("%d of %d turns are still in memory", len(turns), n)
+		}
+	})
+}

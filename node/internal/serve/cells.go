@@ -100,8 +100,11 @@ func (t *turn) changed(key []byte) bool {
 }
 
 // newCell returns an empty cell, which the caller fills and then passes to keep.
+//
+// The cell of a hash tag is never stored in the turn, because the next turn's commit may refer to it. Each turn would
+// then keep all earlier ones in memory, for as long as the tag stays busy.
 func (t *turn) newCell() *cell {
-	if len(t.cells) > 0 {
+	if len(t.cells) > 0 || t.queue.tagged {
 		return new(cell)
 	}
 	t.inline.cell = cell{}
