@@ -376,7 +376,7 @@ func TestIdleServers(t *testing.T) {
 			m.calledBy.Clear()
 		}
 		time.Sleep(silentFor)
-		for i, m := range h.all {
+		for _, m := range h.all {
 			callers := 0
 			for range m.calledBy.Range {
 				callers++
@@ -384,6 +384,8 @@ func TestIdleServers(t *testing.T) {
 			if callers > 2 {
 				t.Errorf("%s is called by %d servers, want only its 2 neighbors", m.addr, callers)
 			}
+		}
+		for i := range h.all { // only now, because a server may report its read at this very moment
 			h.read(i, fmt.Sprint("key", i), "a", olds[i])
 		}
 		if got := h.found(); len(got) != servers {
