@@ -67,6 +67,8 @@ type Client struct {
 	active  time.Duration // when its last request ended
 	backlog bool          // its last ticket was too small, so a pause only shows that the server runs late
 	served  int64         // see queue
+
+	followUp Cost // how much its next request may have at the front of the queue; see followUpRatio
 }
 
 // SetFloor sets the lowest limit that latency alone can cause. Call it before the first request.

@@ -13,6 +13,10 @@ const headStart = 32 * Write
 // has arrived together, but cannot keep a large request waiting for many rounds.
 const maxHandicap = 8 * Write
 
+// followUpRatio is how much smaller than a large request the client's next one must be to share its turn. Applications
+// follow a large write with a small command, and repeat both if that one is refused while it waits for another turn.
+const followUpRatio = 4
+
 // refill is the part of a queue that must arrive to count as continued demand. A trickle beside a burst does not.
 const refill = 16
 
@@ -41,6 +45,7 @@ type queue struct {
 type waiter struct {
 	client        *Client
 	room          Cost
+	followUp      Cost // see Client.followUp
 	rank, arrival int64
 	since         time.Duration
 	index         int         // in the heap; -1 after its removal
@@ -102,6 +107,8 @@ func (c *Client) enqueue(least, most Cost) (Ticket, *waiter) {
 	a, q := c.admission, &c.admission.queue
 	now := a.lock()
 	defer a.mu.Unlock()
+	followUp := c.followUp
+	c.followUp = 0
 	if t, ok := c.tryAcquire(least, most, now); ok {
 		return t, nil
 	}
@@ -110,11 +117,18 @@ func (c *Client) enqueue(least, most Cost) (Ticket, *waiter) {
 	if q.fresh*refill >= len(q.waiters) {
 		q.fresh, q.refilled = 0, now
 	}
+	share, front := a.share(), q.rank-int64(headStart)
 	w := &waiter{
-		client: c, room: max(least, min(most, a.share())), since: now, admitted: make(chan Ticket, 1),
-		rank: max(c.served, q.rank-int64(headStart)), arrival: q.arrivals,
+		client: c, room: max(least, min(most, share)), since: now, admitted: make(chan Ticket, 1),
+		rank: max(c.served, front), arrival: q.arrivals,
 	}
-	c.served = w.rank + int64(min(w.room, maxCost))
+	switch {
+	case least <= followUp:
+		w.room, w.rank = min(w.room, followUp), front
+	case least > share:
+		w.followUp = min(least/followUpRatio, maxHandicap)
+	}
+	c.served = max(c.served, front) + int64(min(w.room, maxCost))
 	q.count(w, 1, now)
 	if !q.standing || len(q.waiters) == 0 && now-q.emptied > a.limiter.tolerance {
 		q.standing, q.formed = true, now
@@ -152,6 +166,7 @@ func (a *Admission) admitWaiters(now time.Duration) {
 		q.count(w, -1, now)
 		a.usage[a.period&1].dequeued += min(w.room, maxCost)
 		a.record().waited(w.since, now)
+		w.client.followUp = w.followUp
 		w.admitted <- w.client.grant(w.room, now)
 	}
 	if q.standing && len(q.waiters) == 0 && a.used().main <= a.limiter.limit/2 {
