@@ -68,7 +68,7 @@ type Client struct {
 	backlog bool          // its last ticket was too small, so a pause only shows that the server runs late
 	served  int64         // see queue
 
-	followUp Cost // how much its next request may have at the front of the queue; see followUpRatio
+	followUp Cost // how much its next call of Await may have at the front of the queue; see followUpRatio
 }
 
 // SetFloor sets the lowest limit that latency alone can cause. Call it before the first request.

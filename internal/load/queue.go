@@ -15,13 +15,15 @@ const maxHandicap = 8 * Write
 
 // followUpRatio is how much smaller than a large request the client's next one must be to share its turn. Applications
 // follow a large write with a small command, and repeat both if that one is refused while it waits for another turn.
+// If a client has concurrent requests, an unrelated one may get that place. It is small, so this harms nobody.
 const followUpRatio = 4
 
 // refill is the part of a queue that must arrive to count as continued demand. A trickle beside a burst does not.
 const refill = 16
 
 // queue implements start-time fair queueing. Client.served counts the work that a client has queued, and a request's
-// rank is that count when it arrives. A client that has been idle is credited with at most headStart.
+// rank is that count when it arrives. A client that has been idle is credited with at most headStart. A follow-up to a
+// large request has the rank of such a client, but counts as usual.
 type queue struct {
 	waiters  waiters
 	rank     int64 // the highest that has been admitted
@@ -52,7 +54,7 @@ type waiter struct {
 	admitted      chan Ticket // buffered
 }
 
-// Await waits until work is admitted. The ticket has room for least, and for up to most if the client's share allows
+// Await waits until work is admitted. The ticket has room for least, and for up to most if the client's turn allows
 // that. Await returns ErrOverloaded when the Patience ends, unless that is zero, and ctx.Err if ctx ends first.
 func (c *Client) Await(ctx context.Context, least, most Cost, p Patience) (Ticket, error) {
 	t, w := c.enqueue(least, max(least, most))

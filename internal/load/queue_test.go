@@ -72,8 +72,36 @@ func TestOnlyOneCommandSharesATurn(t *testing.T) {
 				work[1].Add(int64(maxHandicap))
 			}
 		})
-		if plain, mixed := work[0].Load(), work[1].Load(); mixed > plain*3/2 {
+		if plain, mixed := work[0].Load(), work[1].Load(); plain == 0 || mixed > plain*3/2 {
 			t.Errorf("clients with small commands have done work of %d, and the others %d", mixed, plain)
+		}
+	})
+}
+
+func TestFollowUpIsSmallAndCharged(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
+		var a Admission
+		c, other := a.NewClient(redisTolerance), a.NewClient(redisTolerance)
+		var tickets []Ticket
+		wait := func(least, most Cost) (room Cost) {
+			for ticket, ok := other.TryAcquire(maxResting); ok; ticket, ok = other.TryAcquire(maxResting) {
+				tickets = append(tickets, ticket)
+			}
+			_, w := c.enqueue(least, most)
+			if w == nil {
+				t.Fatal("the request has passed the queue")
+			}
+			for i := range tickets {
+				tickets[i].Cancel()
+			}
+			ticket := <-w.admitted
+			defer ticket.Cancel()
+			return ticket.Room()
+		}
+		large := wait(maxCost, maxCost)
+		small, next := wait(2*Write, largeWrite), wait(2*Write, largeWrite)
+		if small != maxHandicap || next != largeWrite || c.served != int64(large+small+next) {
+			t.Errorf("turns of %d, %d and %d have counted as %d", large, small, next, c.served)
 		}
 	})
 }
