@@ -72,12 +72,11 @@ func (b *batcher[C, R]) expireCalls() {
 // is then waiting behind a backlog, where a retry would wait too, with an unknown outcome. Replies to later messages do
 // not count, because a server whose disk hangs still answers reads. A call that may return a value is not renewed,
 // because another replica can serve a read.
+//
+// The write may itself stall once it is at the front. It therefore leaves half of the remaining time for a retry.
 func (w *waiter[C, R]) renew(now time.Time) {
-	if until := now.Add(w.renewal); w.renewal > 0 && until.After(w.until) {
-		w.until = until
-		if until.After(w.latest) {
-			w.until = w.latest
-		}
+	if more := min(w.renewal, w.latest.Sub(now)/2); more > 0 && now.Add(more).After(w.until) {
+		w.until = now.Add(more)
 	}
 }
 
