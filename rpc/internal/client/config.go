@@ -20,7 +20,7 @@ type ClientConfig struct {
 	// Timeout limits an operation including all its retries. It also limits each lookup or read within a scan.
 	Timeout time.Duration
 	// AttemptTimeout limits one attempt of an operation that can be retried, so that a hung server does not use up
-	// Timeout. An attempt continues, up to Timeout, while its data is crossing a slow link, while a write waits
+	// Timeout. An attempt continues, within Timeout, while its data is crossing a slow link, while a write waits
 	// behind a backlog that is moving, or while this program has hundreds of operations in flight and is short of CPU.
 	AttemptTimeout time.Duration
 

@@ -129,7 +129,7 @@ func TestOnlyRepliesToEarlierCallsExtendAnAttempt(t *testing.T) {
 		{node.OpPut, 1, time.Minute, timeout},
 		{node.OpPut, 3, time.Minute, 2*interval + timeout/2},
 		{node.OpPut, calls, time.Minute, 4*interval + timeout/2},
-		{node.OpPut, calls, 4 * time.Second, (4*interval + 4*time.Second) / 2},
+		{node.OpPut, calls, 4200 * time.Millisecond, (4*interval + 4200*time.Millisecond) / 2},
 		{node.OpPut, 3, 3 * time.Second, (2*interval + 3*time.Second) / 2},
 	} {
 		raced.Bubble(t, func(t *testing.T) {

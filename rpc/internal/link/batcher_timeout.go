@@ -68,12 +68,12 @@ func (b *batcher[C, R]) expireCalls() {
 	}
 }
 
-// renew gives a write half of its timeout again, because the peer has just answered a call that was ahead of it. The write
+// renew gives a write up to half of its timeout again, because the peer has just answered a call ahead of it. The write
 // is then waiting behind a backlog, where a retry would wait too, with an unknown outcome. Replies to later messages do
 // not count, because a server whose disk hangs still answers reads. A call that may return a value is not renewed,
 // because another replica can serve a read.
 //
-// The write may itself stall once it is at the front. It therefore leaves half of the remaining time for a retry.
+// The write may itself stall once it is at the front. Each renewal therefore takes at most half of the remaining time.
 func (w *waiter[C, R]) renew(now time.Time) {
 	if more := min(w.renewal, w.latest.Sub(now)/2); more > 0 && now.Add(more).After(w.until) {
 		w.until = now.Add(more)
