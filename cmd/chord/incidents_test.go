@@ -140,6 +140,7 @@ func TestFullReplicaCausesNoElectionStorm(t *testing.T) {
 
 // A loss is reported until it is acknowledged, whatever happens to the server that has recorded it.
 func TestPastLoss(t *testing.T) {
+	testtier.FullOnly(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		d := newDrill(t, 1)
 		d.build(2, true)

@@ -96,6 +96,7 @@ func TestChunkedConflictAfterForcedElection(t *testing.T) {
 // Two of three peers are cut off in turn, and the first one's return allows a forced election. Both have values that their
 // keys' histories no longer list, but only the offline write is a conflict.
 func TestOldCopiesAreNoConflicts(t *testing.T) {
+	testtier.FullOnly(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		r := startPeers(t, 3)
 		overwrite := func(times int) {

@@ -18,7 +18,7 @@ func TestFormat9Ring(t *testing.T) {
 
 // TestFormat9Backup restores the backups that commit 271a8bd2 took of the same ring.
 func TestFormat9Backup(t *testing.T) {
-	quickTier(t)
+	fullTier(t)
 	t.Parallel()
 	dir := unpack(t, "format9-backup.tar.gz")
 	checkFormat9Data(t, dir, restoreArchivedRing(t, dir))
@@ -26,7 +26,7 @@ func TestFormat9Backup(t *testing.T) {
 
 // TestFormat9Snapshot restores the snapshot that commit 271a8bd2 saved of the same ring into a single server.
 func TestFormat9Snapshot(t *testing.T) {
-	quickTier(t)
+	fullTier(t)
 	t.Parallel()
 	dir := unpack(t, "format9-snapshot.tar.gz")
 	checkFormat9Data(t, dir, restoreArchivedSnapshot(t, dir))

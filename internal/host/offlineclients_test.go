@@ -117,6 +117,7 @@ func TestRevocationsApplyOffline(t *testing.T) {
 
 // A client waits for its restarted peer. It would later miss the writes that another peer has accepted offline.
 func TestClientWaitsForItsStartingPeer(t *testing.T) {
+	testtier.FullOnly(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		w, first, second := startOfflinePeers(t, func(*Config) {})
 		cfg := first.cfg

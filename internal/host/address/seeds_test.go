@@ -17,6 +17,7 @@ import (
 	"golang.org/x/net/dns/dnsmessage"
 
 	"github.com/chordkv/chord/internal/testutil/dnstest"
+	"github.com/chordkv/chord/internal/testutil/testtier"
 	"github.com/chordkv/chord/internal/testutil/wait"
 	"github.com/chordkv/chord/rpc"
 )
@@ -219,6 +220,7 @@ func TestLook(t *testing.T) {
 //
 // It runs in real time, because Go's resolver has global channels, which cannot be shared with a bubble.
 func TestResolverHangs(t *testing.T) {
+	testtier.FullOnly(t)
 	t.Parallel()
 	for name, source := range map[string]string{"addresses": "dns://chord.test", "services": "dnssrv://_chord._tcp.chord.test"} {
 		t.Run(name, func(t *testing.T) {

@@ -17,8 +17,9 @@ import (
 // A revocation takes effect on all servers within 10 seconds, although most get the list from another server. That also
 // holds while one of those hangs.
 func TestRevocationReachesAllServers(t *testing.T) {
+	testtier.FullOnly(t)
 	memnet.Bubble(t, func(t *testing.T) {
-		c := found(t, testtier.Pick(8, 24), func() host.Config {
+		c := found(t, 24, func() host.Config {
 			cfg := host.DefaultConfig()
 			cfg.VNodes, cfg.Successors, cfg.Gossip = 1, 3, host.Off
 			return cfg
