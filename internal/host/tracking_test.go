@@ -14,7 +14,6 @@ import (
 // Specification: "Routine work invalidates nothing." Beside the cached keys, a job queue creates tombstones, keys expire,
 // another database evicts keys, and snapshots are taken. The full tier runs for 30 minutes with the default settings.
 func TestRoutineWorkKeepsClientCaches(t *testing.T) {
-	testtier.FullOnly(t)
 	memnet.Bubble(t, testRoutineWorkKeepsClientCaches)
 }
 
