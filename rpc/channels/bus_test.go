@@ -63,9 +63,9 @@ func (p place) Nodes() []ring.Ref { return []ring.Ref{{Addr: p.addr}} }
 func (p place) Neighbors(ring.ID) (ring.View, error) {
 	p.w.mu.Lock()
 	defer p.w.mu.Unlock()
-	var living []string
+	living := []string{p.addr} // a Bus can ask before join has registered it
 	for addr := range p.w.buses {
-		if addr == p.addr || !p.w.dead[addr] && !p.w.mute[addr] && (p.w.cut == nil || !p.w.cut(p.addr, addr)) {
+		if addr != p.addr && !p.w.dead[addr] && !p.w.mute[addr] && (p.w.cut == nil || !p.w.cut(p.addr, addr)) {
 			living = append(living, addr)
 		}
 	}

@@ -79,7 +79,7 @@ func (o *outbox) fill(q *chordv1.RelayRequest) {
 // acknowledge removes those messages of the unsettled request that the peer has delivered.
 func (o *outbox) acknowledge(receivers []uint32) {
 	n := len(o.unsettled.GetPublications())
-	if len(receivers) == 0 { // a Bus delivers at least one, but another implementation of Peers need not count
+	if len(receivers) == 0 { // the peer has restarted, or is an implementation of Peers that does not count
 		receivers = make([]uint32, n)
 	}
 	n = min(n, len(receivers))

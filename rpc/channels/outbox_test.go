@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -118,6 +119,37 @@ func TestOutage(t *testing.T) {
 			hears(t, other)
 		})
 	}
+}
+
+// A call can be in flight while its destination restarts. The earlier process may have delivered its messages, so a
+// client that has reconnected must not get them again.
+func TestRetryReachesRestartedServer(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
+		w := newWorld(t, 2)
+		var retry atomic.Pointer[chordv1.RelayRequest]
+		w.spoil = func(q *chordv1.RelayRequest) bool {
+			if len(q.GetPublications()) == 0 || string(q.GetPublications()[0].GetMessage()) != "1" {
+				return false
+			}
+			retry.Store(q)
+			return true
+		}
+		e := listen(t, w.buses["p01"], channels.Channel, "a")
+		publish(w.buses["p00"], "a", "1")
+		time.Sleep(100 * time.Millisecond)
+		hears(t, e, "1")
+
+		w.set(func() { w.slow["p01"] = 100 * time.Millisecond }) // so that no newer call overtakes the retry
+		w.buses["p01"].Close()
+		restarted := w.join(t, "p01")
+		e = listen(t, restarted, channels.Channel, "a")
+		if _, err := restarted.Relay(t.Context(), retry.Load()); err != nil {
+			t.Fatal(err)
+		}
+		publish(w.buses["p00"], "a", "2")
+		time.Sleep(3 * time.Second)
+		hears(t, e, "2")
+	})
 }
 
 // Each limit on queued messages reports what it drops.

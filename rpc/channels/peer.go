@@ -141,7 +141,7 @@ func (b *Bus) request(p *peer) *chordv1.RelayRequest {
 		Wants:   &chordv1.Wants{Since: p.knows, Until: b.version, Changed: p.told.differences(&p.telling)},
 		Session: p.session, Unsure: slices.Collect(maps.Keys(p.unsure)), Skipped: p.skipped.common(&p.wants),
 		Announcements: p.pendingAnnouncements(), Leaving: b.leaving && len(p.posts) == 0,
-		IntervalMs: uint32(b.interval().Milliseconds()),
+		IntervalMs: uint32(b.interval().Milliseconds()), Callee: p.process,
 	}
 	if q.Leaving { // the peer cannot ask later about subscriptions that are still unknown here
 		q.Skipped = p.skipped.list()

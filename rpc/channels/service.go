@@ -40,7 +40,13 @@ func (b *Bus) Relay(_ context.Context, q *chordv1.RelayRequest) (*chordv1.RelayR
 	b.reportGaps()
 	began, topics := time.Now(), make(burst)
 	defer b.here.endBurst(topics)
-	for i, m := range q.GetPublications() {
+	publications := q.GetPublications()
+	// The earlier process may have delivered them to clients that have reconnected since. The response reveals the restart,
+	// so the caller's next session reports their topics as skipped.
+	if q.GetCallee() != 0 && q.GetCallee() != b.process {
+		publications = nil
+	}
+	for i, m := range publications {
 		if i > 0 && q.GetDivisible() && time.Since(began) > relaySlice {
 			break
 		}
@@ -51,7 +57,7 @@ func (b *Bus) Relay(_ context.Context, q *chordv1.RelayRequest) (*chordv1.RelayR
 			b.unwanted(p, told)
 		}
 	}
-	b.notePublisher(p, q.GetPublications()[:len(answer.Receivers)])
+	b.notePublisher(p, publications[:len(answer.Receivers)])
 	p.last = relayed{process: q.GetProcess(), turn: q.GetTurn(), response: answer}
 	return answer, nil
 }

@@ -45,6 +45,8 @@ type RelayRequest struct {
 	Announcements []*Announcement `protobuf:"bytes,13,rep,name=announcements,proto3" json:"announcements,omitempty"`
 	Leaving       bool            `protobuf:"varint,14,opt,name=leaving,proto3" json:"leaving,omitempty"`                         // the caller is stopping, and has delivered or reported all of its messages
 	IntervalMs    uint32          `protobuf:"varint,15,opt,name=interval_ms,json=intervalMs,proto3" json:"interval_ms,omitempty"` // how often the caller calls as long as it has subscribers
+	// The callee's process as the caller knows it, or 0. A callee that has restarted since ignores the publications.
+	Callee        uint64 `protobuf:"fixed64,16,opt,name=callee,proto3" json:"callee,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -180,6 +182,13 @@ func (x *RelayRequest) GetLeaving() bool {
 func (x *RelayRequest) GetIntervalMs() uint32 {
 	if x != nil {
 		return x.IntervalMs
+	}
+	return 0
+}
+
+func (x *RelayRequest) GetCallee() uint64 {
+	if x != nil {
+		return x.Callee
 	}
 	return 0
 }
@@ -659,7 +668,7 @@ var File_chord_v1_channels_proto protoreflect.FileDescriptor
 
 const file_chord_v1_channels_proto_rawDesc = "" +
 	"\n" +
-	"\x17chord/v1/channels.proto\x12\bchord.v1\"\xd9\x03\n" +
+	"\x17chord/v1/channels.proto\x12\bchord.v1\"\xf1\x03\n" +
 	"\fRelayRequest\x12\x12\n" +
 	"\x04addr\x18\x01 \x01(\tR\x04addr\x12\x18\n" +
 	"\aprocess\x18\x02 \x01(\x06R\aprocess\x12\x12\n" +
@@ -677,7 +686,8 @@ const file_chord_v1_channels_proto_rawDesc = "" +
 	"\rannouncements\x18\r \x03(\v2\x16.chord.v1.AnnouncementR\rannouncements\x12\x18\n" +
 	"\aleaving\x18\x0e \x01(\bR\aleaving\x12\x1f\n" +
 	"\vinterval_ms\x18\x0f \x01(\rR\n" +
-	"intervalMs\"\x94\x02\n" +
+	"intervalMs\x12\x16\n" +
+	"\x06callee\x18\x10 \x01(\x06R\x06callee\"\x94\x02\n" +
 	"\rRelayResponse\x12\x18\n" +
 	"\aunaware\x18\x01 \x01(\bR\aunaware\x12%\n" +
 	"\x05wants\x18\x02 \x01(\v2\x0f.chord.v1.WantsR\x05wants\x12\x16\n" +

@@ -49,6 +49,14 @@ func (m *RelayRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Callee != 0 {
+		i -= 8
+		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.Callee))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0x81
+	}
 	if m.IntervalMs != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.IntervalMs))
 		i--
@@ -781,6 +789,9 @@ func (m *RelayRequest) SizeVT() (n int) {
 	}
 	if m.IntervalMs != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.IntervalMs))
+	}
+	if m.Callee != 0 {
+		n += 10
 	}
 	n += len(m.unknownFields)
 	return n
@@ -1525,6 +1536,16 @@ func (m *RelayRequest) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 16:
+			if wireType != 1 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Callee", wireType)
+			}
+			m.Callee = 0
+			if (iNdEx + 8) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Callee = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+			iNdEx += 8
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
