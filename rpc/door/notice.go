@@ -2,6 +2,7 @@ package door
 
 import (
 	"net"
+	"slices"
 	"sync/atomic"
 )
 
@@ -163,4 +164,13 @@ func (r *replies) cutOff() {
 	r.cut, r.err, r.pending = true, net.ErrClosed, noticeBatch{}
 	r.metrics.cut()
 	r.socket.abort()
+	// Until the writer runs again, a publisher would disconnect other clients for this memory. The writer may be using the
+	// first buffer.
+	if len(r.queue) > 1 {
+		for _, b := range r.queue[1:] {
+			r.drop(b)
+			b.recycle()
+		}
+		r.queue = slices.Delete(r.queue, 1, len(r.queue))
+	}
 }
