@@ -136,6 +136,16 @@ func (b *Bus) checkSkipped(p *peer, skipped []uint32) {
 	}
 }
 
+// skip treats messages that this server discards as if the peer had skipped them. The peer reports them too, but its next
+// messages could arrive first.
+func (b *Bus) skip(p *peer, messages []*chordv1.Publication) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, m := range messages {
+		b.checkSkipped(p, numbersOf(&Message{Channel: m.GetChannel(), Shard: m.GetShard()}))
+	}
+}
+
 // acknowledgeSkipped records that the peer has checked the skipped numbers of a request.
 func (p *peer) acknowledgeSkipped(q *chordv1.RelayRequest) {
 	switch {

@@ -63,17 +63,20 @@ func (p *peer) fail(post *post) {
 }
 
 // fill adds the first messages and the missed numbers to a new request.
-func (o *outbox) fill(q *chordv1.RelayRequest) {
-	size := 0
-	for i, post := range o.posts[:min(len(o.posts), maxPosts)] {
+func (p *peer) fill(q *chordv1.RelayRequest) {
+	size, posts := 0, p.posts[:min(len(p.posts), maxPosts)]
+	if p.process == 0 && !p.legacy { // a request that names no process would be delivered again after a restart
+		posts = nil
+	}
+	for i, post := range posts {
 		size += post.size()
 		if i > 0 && size > maxPostBytes {
 			break
 		}
 		q.Publications = append(q.Publications, post.Publication)
 	}
-	q.Missed = o.missed.list()
-	q.Divisible, o.unsettled, o.missed = true, q, nil
+	q.Missed = p.missed.list()
+	q.Divisible, p.unsettled, p.missed = true, q, nil
 }
 
 // acknowledge removes those messages of the unsettled request that the peer has delivered.

@@ -152,6 +152,50 @@ func TestRetryReachesRestartedServer(t *testing.T) {
 	})
 }
 
+// The same holds if no response of the earlier process has ever reached the sender.
+func TestRetryReachesSuccessorOfUnknownProcess(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
+		w := newWorld(t, 0)
+		var restarted atomic.Bool
+		w.spoil = func(*chordv1.RelayRequest) bool { return !restarted.Load() }
+		w.cut = func(from, _ string) bool { return from == "p01" }
+		first := listen(t, w.join(t, "p01"), channels.Channel, "a")
+		w.set(func() { w.slow["p01"] = 600 * time.Millisecond }) // the message is queued during the first call
+		publish(w.join(t, "p00"), "a", "1")
+		time.Sleep(2 * time.Second)
+
+		w.buses["p01"].Close()
+		time.Sleep(time.Millisecond) // so that its last response is lost too
+		second := listen(t, w.join(t, "p01"), channels.Channel, "a")
+		restarted.Store(true)
+		w.set(func() { w.cut, w.slow["p01"] = nil, 0 })
+		time.Sleep(10 * time.Second)
+		if got := append(first.take(), second.take()...); !slices.Equal(got, []string{"1"}) {
+			t.Errorf("the two processes delivered %q, want the message once", got)
+		}
+	})
+}
+
+// A restarted server that discards a message disconnects its subscribers before they get the next one.
+func TestDiscardedMessageIsReportedFirst(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
+		w := newWorld(t, 2)
+		listen(t, w.buses["p01"], channels.Channel, "a")
+		publish(w.buses["p00"], "a", "0")
+		w.set(func() { w.cut = func(from, _ string) bool { return from == "p01" } })
+		w.buses["p01"].Close()
+		e := listenForGaps(t, w.join(t, "p01"), channels.Topic{Name: "a"}, 0)
+
+		w.set(func() { w.slow["p01"] = 100 * time.Millisecond })
+		go publish(w.buses["p00"], "a", "1")
+		time.Sleep(50 * time.Millisecond)
+		publish(w.buses["p00"], "a", "2")
+		if got := e.take(); slices.Index(got, "gap") != 0 || !slices.Contains(got, "2") {
+			t.Errorf("heard %q, want the gap before the second message", got)
+		}
+	})
+}
+
 // Each limit on queued messages reports what it drops.
 func TestOverflowIsReported(t *testing.T) {
 	const channel = "__keyevent@0__:del"

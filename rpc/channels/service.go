@@ -37,15 +37,15 @@ func (b *Bus) Relay(_ context.Context, q *chordv1.RelayRequest) (*chordv1.RelayR
 	if q.GetAsk() {
 		answer.Around = append(answer.Around, b.around()...)
 	}
+	publications := q.GetPublications()
+	// The earlier process may have delivered them to clients that have reconnected since.
+	if q.GetCallee() != 0 && q.GetCallee() != b.process {
+		b.skip(p, publications)
+		publications = nil
+	}
 	b.reportGaps()
 	began, topics := time.Now(), make(burst)
 	defer b.here.endBurst(topics)
-	publications := q.GetPublications()
-	// The earlier process may have delivered them to clients that have reconnected since. The response reveals the restart,
-	// so the caller's next session reports their topics as skipped.
-	if q.GetCallee() != 0 && q.GetCallee() != b.process {
-		publications = nil
-	}
 	for i, m := range publications {
 		if i > 0 && q.GetDivisible() && time.Since(began) > relaySlice {
 			break

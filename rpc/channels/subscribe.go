@@ -12,8 +12,9 @@ var errMany = errors.New("this server has reached its memory limit for subscript
 // Subscribe subscribes the listener l to the given topics. It waits up to one second for all reachable servers to learn
 // of the subscriptions. It calls onSubscribed once per topic, before l receives any message on that topic.
 //
-// Messages that reach this server during that wait are delivered afterward. In Redis a subscription takes effect at
-// once, and clients such as Celery rely on that: they cause a message without reading the confirmation first.
+// Messages that reach this server during that wait are delivered afterward, unless they were sent to its process from
+// before a restart. In Redis a subscription takes effect at once, and clients such as Celery rely on that: they cause a
+// message without reading the confirmation first.
 //
 // Subscribe fails if the total size of this server's subscriptions would exceed 64 MiB.
 func (b *Bus) Subscribe(l Listener, topics []Topic, onSubscribed func(t Topic)) error {
