@@ -1,6 +1,7 @@
 package door
 
 import (
+	"cmp"
 	"errors"
 	"os"
 	"sync"
@@ -149,7 +150,8 @@ func (r *replies) write(done int) {
 		r.queue[0] = nil
 		r.queue = r.queue[1:]
 		r.drop(b)
-		if r.err = err; errors.Is(err, os.ErrDeadlineExceeded) {
+		r.err = cmp.Or(r.err, err) // the client may have been disconnected during a successful write
+		if errors.Is(err, os.ErrDeadlineExceeded) {
 			r.cut = true
 			r.metrics.cut()
 			r.socket.abort()

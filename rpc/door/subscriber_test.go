@@ -121,6 +121,44 @@ func TestPausedSubscribers(t *testing.T) {
 	}
 }
 
+// heldWrites is a connection whose writes succeed, but only once release is closed.
+type heldWrites struct {
+	net.Conn
+	release chan struct{}
+}
+
+func (c heldWrites) Write(b []byte) (int, error) {
+	<-c.release
+	return len(b), nil
+}
+
+// Disconnecting a subscriber frees its backlog without waiting for its writer, and that writer's success changes nothing.
+func TestAbortDuringWrite(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
+		const size = 1 << 20
+		memory := NewMemory(0)
+		_, server := net.Pipe()
+		held := heldWrites{server, make(chan struct{})}
+		c := newConn(NewServer(Config{Memory: memory}), held)
+		for range 10 {
+			c.Tell(NewNotice(make([]byte, size)))
+		}
+		time.Sleep(time.Millisecond)
+		c.Abort()
+		if got := memory.unread.Load(); got > 2*size {
+			t.Errorf("%d bytes are still held, want only the message that is being written", got)
+		}
+		close(held.release)
+		c.replies.flush()
+		if !c.replies.failed() {
+			t.Error("the connection counts as writable again")
+		}
+		if got := memory.unread.Load(); got != 0 {
+			t.Errorf("%d bytes are still held", got)
+		}
+	})
+}
+
 // subscribers returns a server, and a function that returns both ends of a new connection to it.
 func subscribers(m *Memory) (*Server, func() (net.Conn, *conn)) {
 	opened := make(chan *conn)
