@@ -3,6 +3,7 @@ package node_test
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -99,6 +100,69 @@ func TestNearBatchOfLargeValues(t *testing.T) {
 			if near == 0 || near > 16 {
 				c.t.Errorf("near reads returned %d MiB, want 1 to 16", near)
 			}
+		}
+	})
+}
+
+// The gets of a batch wait for that memory at a replica. While some are waiting, further values are not read in vain, and
+// small ones do not wait.
+func TestLargeBatchesWaitAtAReplica(t *testing.T) {
+	inBigValueRing(t, func(r *bigValueRing) {
+		const fitting = 32 // values in 16 MiB
+		keys, replica, store := r.fill(r.procs[0], 3*fitting, 1), r.procs[1], r.stores[1]
+		r.do(replica, node.Op{Kind: node.OpPut, Key: []byte("small"), Value: []byte("v"), Level: node.LevelAll})
+		time.Sleep(10 * time.Second)
+		r.hearAll()
+		store.estimates.Store(true)
+		var batches sync.WaitGroup
+		start := func(ctx context.Context, ops []node.Op) []node.Answer {
+			answers := make([]node.Answer, len(ops))
+			batches.Add(len(ops))
+			replica.DoEach(ctx, ops, func(i int, result node.Result, err error) {
+				answers[i] = node.Answer{Result: result, Err: err}
+				batches.Done()
+			})
+			time.Sleep(delay / 16)
+			return answers
+		}
+		for range 2 { // the second round would read other values twice if the first had kept memory
+			before := store.reads.Load()
+			first, second := start(r.t.Context(), getAll(keys[:fitting+8])), start(r.t.Context(), getAll(keys))
+			budgeted := getAll(keys)
+			for i := range budgeted {
+				budgeted[i].Budget = 2 * bigValueBytes / uint32(len(keys)) // just too little for two values
+			}
+			limited := start(r.t.Context(), budgeted)
+			impatient, cancel := context.WithCancel(r.t.Context())
+			abandoned := start(impatient, getAll(keys))
+			cancel()
+			last := start(r.t.Context(), getAll(keys[:4])) // an estimate is no reason to wait behind so many
+			began := time.Now()
+			if a := replica.DoBatch(r.t.Context(), getAll([][]byte{[]byte("small")}))[0]; a.Err != nil || time.Since(began) > delay {
+				r.t.Errorf("a small get took %v (%v), want one round trip", time.Since(began), a.Err)
+			}
+			batches.Wait()
+
+			served := slices.Concat(first, second, limited[:2], last)
+			for _, a := range served {
+				if a.Err != nil || len(a.Result.Value) != bigValueBytes || !a.Result.Owner.IsZero() {
+					r.t.Fatalf("got %d bytes from the owner %v (%v), want a near read", len(a.Result.Value), a.Result.Owner, a.Err)
+				}
+			}
+			for _, a := range abandoned {
+				if !errors.Is(a.Err, context.Canceled) {
+					r.t.Fatalf("an abandoned get has ended with %v", a.Err)
+				}
+			}
+			for _, a := range limited[2:] {
+				if !errors.Is(a.Err, node.ErrCondition) {
+					r.t.Fatalf("a get beyond its batch's budget has ended with %v", a.Err)
+				}
+			}
+			if twice := int(store.reads.Load()-before) - len(served); twice != 8+2+len(last) {
+				r.t.Errorf("%d values were read twice, want only the first 8 that waited, 2 with budgets and the last 4", twice)
+			}
+			time.Sleep(time.Second)
 		}
 	})
 }

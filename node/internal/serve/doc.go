@@ -107,6 +107,7 @@
 //
 //	near.go            near reads
 //	near_plan.go       the choice of replicas for near reads
+//	near_postpone.go   near reads that wait for memory
 //	read.go            the owner's choice between the next two kinds
 //	confirm.go         confirmed reads
 //	gather.go          gathered reads, and read repair

@@ -1,6 +1,9 @@
 package serve
 
-import "sync"
+import (
+	"sync"
+	"sync/atomic"
+)
 
 const (
 	// largeValue is the size from which a value counts against maxLargeReads. Reads of smaller values take no lock.
@@ -12,6 +15,8 @@ const (
 
 // largeReads limits the memory for the large values that reads in flight hold, and queues the reads that do not fit.
 type largeReads struct {
+	waitingBytes atomic.Int64 // may be read without the lock
+
 	mu      sync.Mutex
 	bytes   int
 	waiting []postponedRead
@@ -21,7 +26,7 @@ type largeReads struct {
 type postponedRead struct {
 	bytes int
 	job   *job   // at the owner
-	near  func() // repeats a near read, if job is nil
+	near  func() // repeats near reads, if job is nil
 }
 
 // hold reserves the bytes of a read and reports true, if they fit. Otherwise it queues the read and reports false.
@@ -33,6 +38,7 @@ func (l *largeReads) hold(read postponedRead) bool {
 		return true
 	}
 	l.waiting = append(l.waiting, read)
+	l.waitingBytes.Add(int64(read.bytes))
 	return false
 }
 
@@ -54,6 +60,7 @@ func (l *largeReads) release(bytes int) (resume []postponedRead) {
 	l.bytes -= bytes
 	for len(l.waiting) > 0 && l.fits(l.waiting[0].bytes) {
 		l.bytes += l.waiting[0].bytes
+		l.waitingBytes.Add(-int64(l.waiting[0].bytes))
 		resume = append(resume, l.waiting[0])
 		l.waiting[0] = postponedRead{}
 		l.waiting = l.waiting[1:]

@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"context"
 	"sync"
 	"time"
 
@@ -13,12 +14,13 @@ import (
 // nearBatch is a set of near reads that share their messages.
 type nearBatch struct {
 	server   *Server
+	ctx      context.Context
 	ops      []kv.Op
 	answer   func(i int, r kv.Result, err error)
 	fallBack func(indexes []int) // must not block
 	sampled  env.Stamp           // see Env.Sample
 	budget   readBudget          // for the values in the local store
-	dropped  int                 // size of a value in the local store for which there was no memory
+	repeated bool                // the reads have waited for memory once; see postpone
 
 	// mu guards the fields below once the first RPC has been sent. A decided read no longer changes.
 	mu        sync.Mutex

@@ -1,0 +1,77 @@
+package serve
+
+import (
+	"math"
+
+	"github.com/chordkv/chord/node/kv"
+)
+
+// This file repeats the near reads whose local values did not fit in largeReads. They wait for memory here instead of
+// going to their owners. There they would need as much memory, and their values would cross the network and delay the
+// small operations on the same stream. A server would then get slower just when it has the most reads.
+
+const (
+	// maxRepeatedBytes bounds the values of the postponed reads that share their messages, unless there is only one.
+	maxRepeatedBytes = maxLargeReads / 8
+	// maxShortWait is how many waiting bytes a server reads in about eight round trips.
+	maxShortWait = 8 * maxLargeReads
+)
+
+// droppedRead is a near read that has dropped its local value, or has not read it.
+type droppedRead struct {
+	index int // position in nearBatch.ops
+	bytes int
+}
+
+// expectDrop returns the store's estimate of a value that would probably be read only to be dropped, and otherwise 0.
+//
+// The estimate may describe a neighboring key. A small value must not wait long for that reason, or reserve much, and a
+// pooled budget must be charged with real sizes. Such values are therefore read anyway.
+func (b *nearBatch) expectDrop(r *nearRead) (bytes int) {
+	op, waiting := &b.ops[r.index], b.server.largeReads.waitingBytes.Load()
+	if waiting == 0 || waiting > maxShortWait || b.repeated || op.Budget != 0 {
+		return 0
+	}
+	bytes, _ = b.server.sizeBound(r.place, op.Key)
+	if bytes <= largeValue || bytes > hugeValue {
+		return 0
+	}
+	return bytes
+}
+
+// postpone queues reads for memory, and repeats them in new batches when they have it.
+func (b *nearBatch) postpone(reads []droppedRead) {
+	var indexes []int
+	bytes := 0
+	for n, r := range reads {
+		indexes, bytes = append(indexes, r.index), bytes+r.bytes
+		if n+1 == len(reads) || bytes+reads[n+1].bytes > maxRepeatedBytes {
+			b.repeatWithMemory(indexes, bytes)
+			indexes, bytes = nil, 0
+		}
+	}
+}
+
+// repeatWithMemory runs reads again once the given bytes are reserved for them. If a value has outgrown its reservation
+// by then and still does not fit, its read goes to the owner.
+func (b *nearBatch) repeatWithMemory(indexes []int, bytes int) {
+	s := b.server
+	repeat := func() {
+		if err := b.ctx.Err(); err != nil {
+			s.releaseLarge(bytes)
+			for _, i := range indexes {
+				b.answer(i, kv.Result{}, err)
+			}
+			return
+		}
+		again := s.newNearBatch(b.ctx, b.ops, indexes, b.answer)
+		again.fallBack, again.repeated = b.fallBack, true
+		again.heldBytes, again.unused = bytes, bytes
+		again.budget = math.MaxInt64 // the first batch has charged these values to the pooled budget
+		again.run()
+	}
+	held := s.largeReads.hold(postponedRead{bytes: bytes, near: repeat})
+	if held {
+		s.Runtime.Go(repeat)
+	}
+}
