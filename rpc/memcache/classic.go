@@ -1,6 +1,7 @@
 package memcache
 
 import (
+	"errors"
 	"strconv"
 
 	"github.com/chordkv/chord/node"
@@ -46,7 +47,7 @@ func readGet(withCAS bool) reader {
 		if !validKeys(args) {
 			return badLine
 		}
-		s.readAll(args, withCAS, false, &s.door.counts.get)
+		s.readAll(s.keysToRead(args), withCAS, false, &s.door.counts.get)
 		q.reply = sayEnd
 		return ""
 	}
@@ -55,11 +56,11 @@ func readGet(withCAS bool) reader {
 func readGat(withCAS bool) reader {
 	return func(s *session, args [][]byte, q *request) string {
 		life, ok := readLifetime(args[0])
-		keys := args[1:]
+		keys := s.keysToRead(args[1:])
 		switch {
 		case !ok:
 			return badLifetime
-		case !validKeys(keys):
+		case !validKeys(args[1:]):
 			return badLine
 		case life.Over(): // what is gone afterwards is still returned
 			s.readAll(keys, withCAS, true, &s.door.counts.touch)
@@ -72,6 +73,15 @@ func readGat(withCAS bool) reader {
 		q.reply = sayEnd
 		return ""
 	}
+}
+
+// keysToRead returns the keys for which a command makes requests. One is enough to carry a refusal. With thousands, a
+// refusal would take as much memory and time as the command, and clients that retry would starve all others.
+func (s *session) keysToRead(keys [][]byte) [][]byte {
+	if s.refused {
+		return keys[:min(len(keys), 1)]
+	}
+	return keys
 }
 
 // readAll makes requests that read keys. If take is set, they also delete the keys.
@@ -109,6 +119,9 @@ func sayValueAndCAS(s *session, q *request, out []byte) []byte { return s.value(
 
 // value writes what a key has. Nothing is written if it has nothing; what went wrong, the end of all says.
 func (s *session) value(q *request, out []byte, withCAS bool) []byte {
+	if s.trouble != nil && errors.Is(q.err, s.trouble) { // classifying one error for thousands of keys would be slow
+		return out
+	}
 	switch q.outcome() {
 	case missing:
 		return out

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"net"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -54,6 +55,34 @@ func TestOverloadedReplies(t *testing.T) {
 			time.Sleep(5 * time.Second)
 			if got := clientOf(t, p).send("get k\r\n"); got != "END\r\n" {
 				t.Errorf("after %q: got %q", commands, got)
+			}
+		})
+	}
+}
+
+// A refusal must be much cheaper than the command, or clients that retry would keep the server overloaded.
+func TestRefusalOfManyKeysIsCheap(t *testing.T) {
+	const keys = 16_000
+	for _, command := range []string{"get", "gets", "gat 100", "gats -1"} {
+		raced.Bubble(t, func(t *testing.T) {
+			frontend := memcache.New(memcache.Config{Keys: door.NewKeys(doortest.New(t)), MaxValue: maxValue})
+			memory := door.NewMemoryWithReads(1<<20, 1<<20) // too little for these keys
+			server := door.NewServer(door.Config{Timeout: 400 * time.Millisecond, Open: frontend.Session, Memory: memory})
+			defer server.Stop(context.Background())
+			admission := new(load.Admission)
+			server.Internal(contract.InModule{}).ShareAdmission(admission)
+			defer doortest.OccupyLane(admission, keys*load.Read)()
+
+			ours, theirs := net.Pipe()
+			server.ServeConn(theirs)
+			var before, after runtime.MemStats
+			runtime.ReadMemStats(&before)
+			go io.WriteString(ours, command+strings.Repeat(" k", keys)+"\r\nquit\r\n")
+			if got, err := io.ReadAll(ours); string(got) != "SERVER_ERROR the server is overloaded, nothing applied\r\n" {
+				t.Errorf("%s: got %.80q, %v", command, got, err)
+			}
+			if runtime.ReadMemStats(&after); after.Mallocs-before.Mallocs > keys/2 {
+				t.Errorf("%s: %d allocations for %d keys", command, after.Mallocs-before.Mallocs, keys)
 			}
 		})
 	}

@@ -47,6 +47,7 @@ type run struct {
 	argument  int        // bytes of keys and values in them
 	reads     int        // values
 	args      [][]byte   // of the line that is being read
+	refused   bool       // the command that is being read has not been admitted
 	trouble   error      // of a value among several, until their end is written
 }
 
@@ -78,7 +79,9 @@ func (s *session) Serve(ctx context.Context, in []byte, r *door.Run) (taken int)
 		if verdict == load.Postpone {
 			break
 		}
+		s.refused = verdict == load.Refuse
 		n := s.read(s, in[taken:], r)
+		s.refused = false
 		if n == 0 {
 			break
 		}
@@ -160,13 +163,14 @@ func (s *session) replyBytes() (size int) {
 // reply writes what the requests of a run have to say.
 func (s *session) reply(r *door.Run, took time.Duration) {
 	for i := range s.requests {
-		q, how := &s.requests[i], door.Failure(0)
+		q := &s.requests[i]
+		var err error
 		if !q.quiet && q.reply != nil { // of a quiet one the outcome is still open
 			r.Out = q.reply(s, q, r.Out)
-			how = door.FailureOf(q.err)
+			err = q.err
 		}
 		if q.metric != nil {
-			q.metric.Done(took, how)
+			q.metric.Done(took, door.FailureOf(err))
 		}
 	}
 }

@@ -69,7 +69,7 @@ func readText(s *session, in []byte, r *door.Run) int {
 	case len(args) < c.min || len(args) > most:
 		s.say(unknownCommand)
 		return end
-	case door.AdmitKeys(s.ctx, len(args)) != nil:
+	case !s.refused && door.AdmitKeys(s.ctx, len(args)) != nil:
 		s.say(noReplyMemory)
 		return end
 	}

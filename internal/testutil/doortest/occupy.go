@@ -9,14 +9,17 @@ import (
 )
 
 // Occupy fills an unused Admission and its queue, so that no new client is admitted for 10 s or until free is called.
-func Occupy(a *load.Admission) (free func()) {
+func Occupy(a *load.Admission) (free func()) { return OccupyLane(a, load.Read) }
+
+// OccupyLane is Occupy for the lane in which requests of the given cost wait.
+func OccupyLane(a *load.Admission, cost load.Cost) (free func()) {
 	const waiters = 60 // two of them get room whenever leases end
 	ctx, cancel := context.WithCancel(context.Background())
 	var all sync.WaitGroup
 	for range waiters + 2 {
 		all.Go(func() {
-			c := a.NewClient(time.Nanosecond)                                // which leaves no express lane
-			ticket, _ := c.Await(ctx, load.Read, load.Read, load.Patience{}) // no larger request overtakes it
+			c := a.NewClient(time.Nanosecond)                                 // which leaves no express lane
+			ticket, _ := c.Lane(cost).Await(ctx, cost, cost, load.Patience{}) // no larger request overtakes it
 			<-ctx.Done()
 			ticket.Cancel()
 		})
