@@ -109,7 +109,7 @@ func (s *session) touch(key []byte, life lifetime) {
 // sayTouched keeps what went wrong for the end of a gat. A key without a value is nothing wrong.
 func sayTouched(s *session, q *request, out []byte) []byte {
 	if q.outcome() == failed {
-		s.trouble = q.err
+		s.noteTrouble(q.err)
 	}
 	return out
 }
@@ -119,14 +119,14 @@ func sayValueAndCAS(s *session, q *request, out []byte) []byte { return s.value(
 
 // value writes what a key has. Nothing is written if it has nothing; what went wrong, the end of all says.
 func (s *session) value(q *request, out []byte, withCAS bool) []byte {
-	if s.trouble != nil && errors.Is(q.err, s.trouble) { // classifying one error for thousands of keys would be slow
+	if s.trouble != nil && q.err != nil && q.edit == nil { // classifying the errors of thousands of reads would be slow
 		return out
 	}
 	switch q.outcome() {
 	case missing:
 		return out
 	case failed:
-		s.trouble = q.err
+		s.noteTrouble(q.err)
 		return out
 	}
 	out = append(append(out, "VALUE "...), q.name...)
@@ -137,6 +137,13 @@ func (s *session) value(q *request, out []byte, withCAS bool) []byte {
 	}
 	out = append(append(out, "\r\n"...), q.result.Value...)
 	return append(out, "\r\n"...)
+}
+
+// noteTrouble records the error for the end of a command. An unknown outcome must not turn into "nothing applied".
+func (s *session) noteTrouble(err error) {
+	if !errors.Is(s.trouble, node.ErrUnknown) {
+		s.trouble = err
+	}
 }
 
 // sayEnd ends values. If one of them could not be read, it says so instead: a client must not take it for missing.
