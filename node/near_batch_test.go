@@ -75,7 +75,8 @@ func TestNearBatchWithASilentReplica(t *testing.T) {
 	})
 }
 
-// Values for which neither a response nor the server's limit on large reads has room are read by their owners.
+// If a server is not a replica, the owners read the values for which neither a response nor its limit on large reads has
+// room.
 func TestNearBatchOfLargeValues(t *testing.T) {
 	inCluster(t, 13, quiet(), func(c *cluster) {
 		procs := c.bootstrap(5, 1)
@@ -114,6 +115,7 @@ func TestLargeBatchesWaitAtAReplica(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		r.hearAll()
 		store.estimates.Store(true)
+		replica.DoBatch(r.t.Context(), getAll(keys)) // large values are what makes a server trust estimates
 		var batches sync.WaitGroup
 		start := func(ctx context.Context, ops []node.Op) []node.Answer {
 			answers := make([]node.Answer, len(ops))
@@ -134,7 +136,7 @@ func TestLargeBatchesWaitAtAReplica(t *testing.T) {
 			}
 			limited := start(r.t.Context(), budgeted)
 			impatient, cancel := context.WithCancel(r.t.Context())
-			abandoned := start(impatient, getAll(keys))
+			abandoned := start(impatient, getAll(keys[:30]))
 			cancel()
 			last := start(r.t.Context(), getAll(keys[:4])) // an estimate is no reason to wait behind so many
 			began := time.Now()
@@ -163,6 +165,35 @@ func TestLargeBatchesWaitAtAReplica(t *testing.T) {
 				r.t.Errorf("%d values were read twice, want only the first 8 that waited, 2 with budgets and the last 4", twice)
 			}
 			time.Sleep(time.Second)
+		}
+	})
+}
+
+// A store estimates a key's size from its largest neighbor. Only few small values may wait for that reason.
+func TestWrongEstimatesDoNotFillTheQueue(t *testing.T) {
+	inBigValueRing(t, func(r *bigValueRing) {
+		keys, replica, store := r.fill(r.procs[0], 33, 1), r.procs[1], r.stores[1]
+		time.Sleep(10 * time.Second)
+		r.hearAll()
+		store.estimates.Store(true)
+		store.neighbor.Store(2 * bigValueBytes)
+		var absent [][]byte
+		for i := range 1000 {
+			absent = append(absent, fmt.Append(nil, "absent", i))
+		}
+		var large sync.WaitGroup
+		defer large.Wait()
+		large.Go(func() { replica.DoBatch(r.t.Context(), getAll(keys)) }) // the last one waits
+		time.Sleep(delay / 4)
+		began := time.Now()
+		for _, a := range replica.DoBatch(r.t.Context(), getAll(absent)) {
+			if a.Err != nil {
+				r.t.Fatal(a.Err)
+			}
+		}
+		// The large values have earned 33 MiB, which take three round trips after their own.
+		if took := time.Since(began); took > 4*delay {
+			r.t.Errorf("small gets took %v, want at most four round trips of %v", took, delay)
 		}
 	})
 }

@@ -37,6 +37,7 @@ type copyingStore struct {
 	reads     atomic.Int64 // of big values
 	full      atomic.Bool  // Apply rejects everything but journals
 	estimates atomic.Bool  // the store implements readahead.Store
+	neighbor  atomic.Int64 // the least size that it estimates
 
 	mu     sync.Mutex
 	copies []weak.Pointer[byte]
@@ -77,7 +78,7 @@ func (s *copyingStore) Load([]node.Cursor, readahead.Part) {}
 
 func (s *copyingStore) SizeBound(k node.Cursor) int {
 	r, _, _ := s.Store.GetAt(k.Place, k.Key)
-	return 2 * len(r.Value)
+	return max(2*len(r.Value), int(s.neighbor.Load()))
 }
 
 // held returns the number of copies to which the server still refers.

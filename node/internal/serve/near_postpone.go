@@ -33,7 +33,7 @@ func (b *nearBatch) expectDrop(r *nearRead) (bytes int) {
 		return 0
 	}
 	bytes, _ = b.server.sizeBound(r.place, op.Key)
-	if bytes <= largeValue || bytes > hugeValue {
+	if bytes <= largeValue || bytes > hugeValue || !b.server.largeReads.spendCredit(bytes) {
 		return 0
 	}
 	return bytes

@@ -20,6 +20,7 @@ type largeReads struct {
 	mu      sync.Mutex
 	bytes   int
 	waiting []postponedRead
+	credit  int // see spendCredit
 }
 
 // postponedRead has dropped its value, and reads it again when memory is available.
@@ -49,6 +50,25 @@ func (l *largeReads) tryHold(bytes int) bool {
 	ok := len(l.waiting) == 0 && l.fits(bytes)
 	if ok {
 		l.bytes += bytes
+	}
+	return ok
+}
+
+// earnCredit records that a near read has found a large value. A correct estimate is at most twice its size.
+func (l *largeReads) earnCredit(bytes int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.credit = min(l.credit+2*min(bytes, maxShortWait), maxShortWait)
+}
+
+// spendCredit reports whether a read may wait because of an estimate. Only values that are really large earn the credit
+// for that. Small ones with wrong estimates could otherwise keep the queue full by themselves.
+func (l *largeReads) spendCredit(estimate int) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	ok := estimate <= l.credit
+	if ok {
+		l.credit -= estimate
 	}
 	return ok
 }
