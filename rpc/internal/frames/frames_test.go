@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -26,7 +27,9 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/chordkv/chord/internal/testutil/raced"
+	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/internal/frames"
+	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
 const (
@@ -114,7 +117,7 @@ func conversation(t testing.TB, size int) (asked, answered []byte) {
 
 // Messages of any size arrive whole, in order, in both directions at once.
 func TestMessages(t *testing.T) {
-	sizes := []int{0, 3, 4, 100, 3 << 20, 0, buffer, 1 << 20}
+	sizes := []int{0, 3, 4, 100, 3 << 20, 4<<20 + 511, 0, buffer, 1 << 20}
 	for size := buffer - 7; size < buffer+7; size++ {
 		sizes = append(sizes, size)
 	}
@@ -325,7 +328,7 @@ func frame(flags byte, size uint32, message string) string {
 	return string(binary.BigEndian.AppendUint32([]byte{flags}, size)) + message
 }
 
-// An invalid frame is an error. No memory is allocated for an announced size until the data arrives.
+// An invalid frame is an error. An announced size takes little memory until the data arrives.
 func TestForgedFrames(t *testing.T) {
 	asked, _ := conversation(t, 0)
 	request := string(asked[:len(asked)-5])
@@ -364,6 +367,42 @@ func TestForgedFrames(t *testing.T) {
 			}
 			if took := after.TotalAlloc - before.TotalAlloc; took > 1<<20 {
 				t.Errorf("%s, to a %s: took %d bytes of memory", name, end, took)
+			}
+		}
+	}
+}
+
+// A large value is not copied after it has arrived, unless it would keep other calls' bytes in memory. A message that is
+// cut off is an error, also if it ends where its buffer does.
+func TestMemoryOfLargeMessages(t *testing.T) {
+	const size = 7 << 19
+	type batch = wire.Batch[wire.OpCall, *wire.OpCall]
+	call := &wire.OpCall{Op: node.Op{Kind: node.OpPut, Key: []byte("k"), Value: message(size).GetValue()}}
+	call.Seq = 1
+	for calls, copies := range map[int]uint64{1: 1, 2: 4} {
+		sent := batch{Items: slices.Repeat([]*wire.OpCall{call}, calls)}
+		encoded := string(sent.AppendTo(nil))
+		for _, arrived := range []int{len(encoded), len(encoded) - 1, len(encoded) / 8} {
+			conn := play([]byte(accepted + frame(0, uint32(len(encoded)), encoded[:arrived])))
+			s, err := frames.Open(t.Context(), conn, nil, method, nil, longest, new(traffic))
+			if err != nil {
+				t.Fatal(err)
+			}
+			var got batch
+			var before, after runtime.MemStats
+			runtime.ReadMemStats(&before)
+			err = s.RecvMsg(&got)
+			runtime.ReadMemStats(&after)
+			s.Close()
+			switch took := after.TotalAlloc - before.TotalAlloc; {
+			case arrived < len(encoded):
+				if status.Code(err) != codes.Unavailable {
+					t.Errorf("%d of %d bytes: got %v", arrived, len(encoded), err)
+				}
+			case err != nil || len(got.Items) != calls || !bytes.Equal(got.Items[0].Op.Value, call.Op.Value):
+				t.Errorf("%d calls have not arrived whole: %v", calls, err)
+			case took/size != copies:
+				t.Errorf("%d calls took %d bytes of memory, want about %d", calls, took, copies*size)
 			}
 		}
 	}

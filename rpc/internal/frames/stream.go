@@ -149,24 +149,40 @@ func (s *Stream) decode(size int, m any) error {
 	}
 	// The size comes from the peer and cannot be trusted, so the buffer grows only as data arrives.
 	from := largeMessage{io.LimitReader(s.in, int64(size)), s}
-	var b []byte
-	var err error
-	if size <= maxPooled {
-		pooled := buffers.Get().(*[]byte)
-		defer buffers.Put(pooled)
-		buf := bytes.NewBuffer((*pooled)[:0])
-		_, err = buf.ReadFrom(from)
-		b, *pooled = buf.Bytes(), buf.Bytes()
-	} else {
-		b, err = io.ReadAll(from)
+	if size > maxPooled {
+		b, err := readGrowing(from, size)
+		if err != nil {
+			return s.readFailed(err)
+		}
+		return wire.DecodeOwned(b, m)
 	}
-	if err == nil && len(b) < size {
+	pooled := buffers.Get().(*[]byte)
+	defer buffers.Put(pooled)
+	buf := bytes.NewBuffer((*pooled)[:0])
+	_, err := buf.ReadFrom(from)
+	*pooled = buf.Bytes()
+	if err == nil && buf.Len() < size {
 		err = io.ErrUnexpectedEOF
 	}
 	if err != nil {
 		return s.readFailed(err)
 	}
-	return wire.Decode(b, m)
+	return wire.Decode(buf.Bytes(), m)
+}
+
+// readGrowing reads size bytes into a buffer that grows eightfold whenever it is full. io.ReadAll would allocate more
+// than twice the size, and the page faults for that cost more than the transfer, while all later calls wait behind it.
+func readGrowing(from io.Reader, size int) (b []byte, err error) {
+	for _, next := range []int{size / 512, size / 64, size / 8, size} {
+		grown := make([]byte, next)
+		if _, err := io.ReadFull(from, grown[copy(grown, b):]); err == io.EOF {
+			return nil, io.ErrUnexpectedEOF
+		} else if err != nil {
+			return nil, err
+		}
+		b = grown
+	}
+	return b, nil
 }
 
 // readFailed cancels the stream's context after a failed read, and returns the error to report.

@@ -72,7 +72,10 @@ const maxShared = 16 << 10
 
 // Decode implements Message. It accepts at most MaxItems items, because a decoded empty item takes hundreds of times as
 // much memory as its encoding.
-func (m *Batch[T, P]) Decode(data []byte) error {
+func (m *Batch[T, P]) Decode(data []byte) error { return m.decode(data, false) }
+
+// decode is Decode. If the caller has given up data, an item that nearly fills it needs no copy.
+func (m *Batch[T, P]) decode(data []byte, owned bool) error {
 	n := countAll(data)[1]
 	if err := checkCount("batch", n, MaxItems); err != nil {
 		return err
@@ -89,7 +92,7 @@ func (m *Batch[T, P]) Decode(data []byte) error {
 	for f.next() {
 		if f.number == 1 {
 			item, message := P(&m.decoded[len(m.Items)]), f.bytes
-			if !shared {
+			if keeps := owned && len(data)-len(message) <= maxShared; !shared && !keeps {
 				message = bytes.Clone(message)
 			}
 			err := item.read(message)

@@ -117,3 +117,12 @@ func Decode(data []byte, v any) error {
 	}
 	return fmt.Errorf("unmarshal %T: not a protobuf message", v)
 }
+
+// DecodeOwned is like Decode, but v may retain data, which the caller must not use again. That saves a copy of a large
+// value.
+func DecodeOwned(data []byte, v any) error {
+	if batch, ok := v.(interface{ decode([]byte, bool) error }); ok {
+		return batch.decode(data, true)
+	}
+	return Decode(data, v)
+}
