@@ -33,6 +33,8 @@ type Admission struct {
 	bulk, parent *Admission // the bulk lane, and in that lane the main one; see bulk.go
 	paused       bool       // see pauseAfter
 
+	waitsForMemory func() bool // see SetMemoryQueue; may be nil
+
 	// expressBonus widens the express lane while most of its work is quick. Otherwise all clients share the bottleneck,
 	// and the lane would only favor those that were lucky.
 	expressBonus Cost
@@ -256,7 +258,7 @@ func (t *Ticket) release(done Cost) {
 	if done > 0 {
 		t.measure(min(done, maxCost), now)
 	}
-	if a.runsAlone(done) && len(a.queue.waiters) > 0 {
+	if a.runsAlone(done) && a.contendedSince(t.began) {
 		a.pauseAfter(now - t.began)
 	}
 	*t = Ticket{}

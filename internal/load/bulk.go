@@ -47,11 +47,23 @@ func (c *Client) inBulkLane() *Client {
 
 // A huge value cannot be divided, and delays all commits at its replicas. While some client has a short timeout, the bulk
 // lane therefore runs one huge command at a time. The lanes of all servers together can still be too much, so a lane
-// also pauses after such a command, for as long as that has exceeded hugeLatency.
+// also pauses after such a command if it has a backlog. The pause is twice the time by which the command has
+// exceeded hugeLatency, because the flushes and compactions that follow cost about as much as the command itself.
 const (
 	hugeCost    = maxCost / 4 // a value of 2 MiB
 	hugeLatency = 100 * time.Millisecond
 )
+
+// SetMemoryQueue sets a function that reports whether requests are waiting for memory before they ask for admission. The
+// lane's queue can be empty despite a long backlog, because huge values are read one at a time if memory is short. The
+// function must not block. Call SetMemoryQueue before the first request.
+func (a *Admission) SetMemoryQueue(waits func() bool) { a.waitsForMemory = waits }
+
+// contendedSince reports whether other requests are waiting for the bulk lane, or have given up after the given time. A
+// lone writer gets no pauses, which could outlast its timeout. The caller holds the lock.
+func (a *Admission) contendedSince(began time.Duration) bool {
+	return len(a.queue.waiters) > 0 || a.queue.emptied > began || a.parent.waitsForMemory != nil && a.parent.waitsForMemory()
+}
 
 // runsAlone reports whether work of that cost keeps other work out of the lane.
 func (a *Admission) runsAlone(cost Cost) bool {
@@ -60,7 +72,7 @@ func (a *Admission) runsAlone(cost Cost) bool {
 
 // pauseAfter closes the lane for a while, if a huge command has been slow. The caller holds the lock.
 func (a *Admission) pauseAfter(took time.Duration) {
-	pause := min(took-a.limiter.base-hugeLatency, lease)
+	pause := min(2*(took-a.limiter.base-hugeLatency), lease)
 	if pause <= 0 || a.paused {
 		return
 	}

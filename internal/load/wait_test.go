@@ -206,7 +206,7 @@ func TestEarlierBurstIsNoLastingOverload(t *testing.T) {
 }
 
 func TestLanePausesAfterASlowHugeValue(t *testing.T) {
-	for took, pause := range map[time.Duration]time.Duration{hugeLatency: 0, 3 * hugeLatency: 2 * hugeLatency} {
+	for took, pause := range map[time.Duration]time.Duration{hugeLatency: 0, 3 * hugeLatency: 4 * hugeLatency, 9 * hugeLatency: lease} {
 		raced.Bubble(t, func(t *testing.T) {
 			c := new(Admission).NewClient(minTolerance)
 			first, _ := c.Lane(hugeCost).TryAcquire(hugeCost)
@@ -215,6 +215,31 @@ func TestLanePausesAfterASlowHugeValue(t *testing.T) {
 			_, err := c.Lane(hugeCost).Await(t.Context(), hugeCost, hugeCost, Patience{})
 			if waited := time.Since(began); err != nil || waited != took+pause {
 				t.Errorf("after a value that took %v, the next got %v after %v", took, err, waited)
+			}
+		})
+	}
+}
+
+func TestLanePausesOnlyIfOthersHaveWaited(t *testing.T) {
+	for name, test := range map[string]struct{ refused, waitsForMemory, pauses bool }{
+		"lone writer":      {},
+		"refused":          {refused: true, pauses: true},
+		"waits for memory": {waitsForMemory: true, pauses: true},
+	} {
+		raced.Bubble(t, func(t *testing.T) {
+			var a Admission
+			a.SetMemoryQueue(func() bool { return test.waitsForMemory })
+			c := a.NewClient(minTolerance)
+			first, _ := c.Lane(hugeCost).TryAcquire(hugeCost)
+			time.AfterFunc(3*hugeLatency, first.Release)
+			if test.refused {
+				if _, err := c.Lane(hugeCost).Await(t.Context(), hugeCost, hugeCost, Until(time.Now().Add(hugeLatency))); err == nil {
+					t.Fatalf("%s: two huge values ran at once", name)
+				}
+			}
+			time.Sleep(4 * hugeLatency)
+			if _, admitted := c.Lane(hugeCost).TryAcquire(hugeCost); admitted == test.pauses {
+				t.Errorf("%s: the next value was admitted at once: %v", name, admitted)
 			}
 		})
 	}
