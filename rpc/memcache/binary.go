@@ -175,9 +175,7 @@ func sayPacketText(s *session, q *request, out []byte) []byte {
 
 // sayPacketValue replies with flags and value.
 func sayPacketValue(s *session, q *request, out []byte) []byte {
-	if s.trouble != nil {
-		q.err, s.trouble = s.trouble, nil
-	}
+	s.endReads(q)
 	code, text := q.status()
 	var key []byte
 	if q.packet.named {

@@ -3,6 +3,7 @@ package memcache
 import (
 	"errors"
 	"strconv"
+	"strings"
 
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/internal/item"
@@ -108,7 +109,10 @@ func (s *session) touch(key []byte, life lifetime) {
 
 // sayTouched keeps what went wrong for the end of a gat. A key without a value is nothing wrong.
 func sayTouched(s *session, q *request, out []byte) []byte {
-	if q.outcome() == failed {
+	switch q.outcome() {
+	case done:
+		s.wrote = true
+	case failed:
 		s.noteTrouble(q.err)
 	}
 	return out
@@ -129,6 +133,7 @@ func (s *session) value(q *request, out []byte, withCAS bool) []byte {
 		s.noteTrouble(q.err)
 		return out
 	}
+	s.wrote = s.wrote || q.edit != nil
 	out = append(append(out, "VALUE "...), q.name...)
 	out = strconv.AppendUint(append(out, ' '), q.result.Flags&item.ClientFlags, 10)
 	out = strconv.AppendInt(append(out, ' '), int64(len(q.result.Value)), 10)
@@ -148,11 +153,24 @@ func (s *session) noteTrouble(err error) {
 
 // sayEnd ends values. If one of them could not be read, it says so instead: a client must not take it for missing.
 func sayEnd(s *session, q *request, out []byte) []byte {
-	if s.trouble == nil {
+	troubled := s.trouble != nil
+	s.endReads(q)
+	if !troubled {
 		return line(out, "END")
 	}
-	q.err, s.trouble = s.trouble, nil
 	return line(out, q.trouble())
+}
+
+// endReads gives the last request of a get or gat the error of the whole command. A gat that has changed some key must not
+// report that nothing was applied.
+func (s *session) endReads(last *request) {
+	if s.trouble != nil {
+		last.err = s.trouble
+	}
+	if s.wrote && last.outcome() == failed && strings.HasSuffix(last.trouble(), nothingApplied) {
+		last.err = node.ErrUnknown
+	}
+	s.trouble, s.wrote = nil, false
 }
 
 // store reads the commands that write a value.

@@ -61,13 +61,15 @@ func (q *request) outcome() outcome {
 	return failed
 }
 
+const nothingApplied = ", nothing applied"
+
 // trouble says why a request has failed. No client repeats a command by itself after that.
 func (q *request) trouble() string {
 	switch door.FailureOf(q.err) {
 	case door.Unknown:
 		return "SERVER_ERROR outcome unknown"
 	case door.Busy:
-		return "SERVER_ERROR too many concurrent writes to the key, nothing applied"
+		return "SERVER_ERROR too many concurrent writes to the key" + nothingApplied
 	case door.Minority:
 		return "SERVER_ERROR the server that owns the key cannot reach a majority of the cluster"
 	case door.Closed:
@@ -93,9 +95,9 @@ func (q *request) trouble() string {
 		return "SERVER_ERROR storage failure"
 	}
 	if errors.Is(q.err, load.ErrOverloaded) {
-		return "SERVER_ERROR the server is overloaded, nothing applied"
+		return "SERVER_ERROR the server is overloaded" + nothingApplied
 	}
-	return "SERVER_ERROR try again, nothing applied"
+	return "SERVER_ERROR try again" + nothingApplied
 }
 
 // refused returns the error for a conflict, or nil for 0.

@@ -49,6 +49,7 @@ type run struct {
 	args      [][]byte   // of the line that is being read
 	refused   bool       // the command that is being read has not been admitted
 	trouble   error      // of a value among several, until their end is written
+	wrote     bool       // one of them has been touched or deleted
 }
 
 // runs has those of connections that are idle, which need no memory for them.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/chordkv/chord/node"
@@ -28,6 +29,32 @@ func TestUnknownOutcomeOutranksOtherErrors(t *testing.T) {
 				t.Errorf("%s, first error %v: got %q", name, requests[0].err, r.Out)
 			}
 			slices.Reverse(requests)
+		}
+	}
+}
+
+// A gat that fails after one of its writes does not report that nothing was applied. The next command is unaffected.
+func TestPartlyAppliedGat(t *testing.T) {
+	const unknown, unapplied = "outcome unknown", "try again, nothing applied"
+	late, take := context.DeadlineExceeded, &item.Edit{Kind: item.Take}
+	touched, end := request{op: node.Op{Kind: node.OpTouch}, reply: sayTouched}, request{reply: sayEnd}
+	taken := request{op: node.Op{Kind: node.OpGet}, edit: take, result: node.Result{Found: true}, reply: sayValue}
+	absent := request{op: touched.op, err: refused(node.Missing), reply: sayTouched}
+	lateRead := request{err: late, reply: sayValue}
+	for name, test := range map[string]struct {
+		requests []request
+		want     string
+	}{
+		"touch":        {[]request{touched, lateRead, end}, unknown},
+		"delete":       {[]request{taken, {edit: take, err: late, reply: sayValue}, end}, unknown},
+		"binary":       {[]request{touched, {err: late, reply: sayPacketValue}}, unknown},
+		"missing key":  {[]request{absent, lateRead, end}, unapplied},
+		"next command": {[]request{touched, end, lateRead, end}, unapplied},
+	} {
+		s := &session{run: &run{requests: test.requests}}
+		var r door.Run
+		if s.reply(&r, 0); !strings.Contains(string(r.Out), test.want) {
+			t.Errorf("%s: got %q, want %q", name, r.Out, test.want)
 		}
 	}
 }
