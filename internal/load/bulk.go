@@ -55,11 +55,11 @@ const (
 )
 
 // SetMemoryQueue sets a function that reports whether requests are waiting for memory before they ask for admission. The
-// lane's queue can be empty despite a long backlog, because huge values are read one at a time if memory is short. The
+// lane's queue can be empty despite a long backlog, because the memory for requests may hold only one huge value. The
 // function must not block. Call SetMemoryQueue before the first request.
 func (a *Admission) SetMemoryQueue(waits func() bool) { a.waitsForMemory = waits }
 
-// contendedSince reports whether other requests are waiting for the bulk lane, or have given up after the given time. A
+// contendedSince reports whether other requests are waiting for the bulk lane, or still were after the given time. A
 // lone writer gets no pauses, which could outlast its timeout. The caller holds the lock.
 func (a *Admission) contendedSince(began time.Duration) bool {
 	return len(a.queue.waiters) > 0 || a.queue.emptied > began || a.parent.waitsForMemory != nil && a.parent.waitsForMemory()
