@@ -273,3 +273,27 @@ func TestExportHasManyConflictsOfDepartedPeer(t *testing.T) {
 		}
 	})
 }
+
+// A peer that still works offline may begin to copy a large file just before it could rejoin the ring. On a thin link,
+// that copy must not hold up the RPCs with which it rejoins.
+func TestPeerRejoinsWhileItCopiesAFile(t *testing.T) {
+	testtier.FullOnly(t)
+	for phase := range 5 { // a peer copies every five seconds
+		memnet.Bubble(t, func(t *testing.T) {
+			r := startPeers(t, 2)
+			r.run(0, time.Second, "", "put key x")
+			memnet.Connect(memnet.Link{Down: true}, r.peers[0].Host, r.peers[1].Host)
+			time.Sleep(time.Duration(20+phase) * time.Second)
+			noise := make([]byte, 8<<20)
+			_, _ = rand.Read(noise)
+			r.offline(0, string(noise), "put --chunked file -")
+			memnet.Connect(memnet.Link{Rate: 1e6}, r.peers[0].Host, r.peers[1].Host)
+			time.Sleep(15 * time.Second)
+			for _, p := range r.peers {
+				if _, notes := r.run(0, 10*time.Second, "", "keys key --server "+p.cfg.Listen); strings.Contains(notes, offlineNote) {
+					t.Errorf("phase %d: %s still works offline", phase, p.cfg.Listen)
+				}
+			}
+		})
+	}
+}

@@ -18,5 +18,5 @@
 //   - unary.go has the unary RPCs, including those of ring maintenance. replica.go has the RPCs on records and ballots,
 //     and ops.go forwards client operations. callbacks.go has the forms of the frequent RPCs that do not block.
 //   - routes.go and bridge.go carry out the decisions of package reach. relaying.go calls guests through their relays.
-//   - assemble.go finds the other servers of a new ring.
+//   - assemble.go finds the other servers of a new ring. borrow.go copies the writes of offline peers.
 package peers

@@ -4,10 +4,8 @@ import (
 	"context"
 
 	"github.com/chordkv/chord/internal/contract"
-	"github.com/chordkv/chord/internal/contract/forced"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
-	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/internal/self"
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
@@ -52,19 +50,6 @@ func (p fullPeers) Handover(ctx context.Context, to node.Member, req contract.Ha
 	defer cancel()
 	m, err := ask(ctx, p.Peers, refOf(to), chordv1.NewReplicaServiceClient, chordv1.ReplicaServiceClient.Grant, wire.HandoverToProto(to, req))
 	return contract.HandoverState(m.GetHandover()), err
-}
-
-// Borrow implements contract.RPCPeers.
-func (p fullPeers) Borrow(ctx context.Context, addr string, q *forced.BorrowRequest) (forced.BorrowResponse, error) {
-	m, err := ask(ctx, p.Peers, ring.Ref{Addr: addr}, chordv1.NewExchangeServiceClient, chordv1.ExchangeServiceClient.Borrow, wire.BorrowRequestToProto(q))
-	if err != nil {
-		return forced.BorrowResponse{}, err
-	}
-	a, err := wire.BorrowResponseFromProto(m)
-	if err != nil {
-		return forced.BorrowResponse{}, wire.Malformed(addr, err)
-	}
-	return a, nil
 }
 
 // TakesDeltas implements contract.Peers.

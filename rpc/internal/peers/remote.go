@@ -37,6 +37,7 @@ type remote struct {
 
 	deniesScripts atomic.Bool // see Script
 	relayedBulk   secondConn  // carries the bulk data for guests, if the server is their relay
+	borrowing     secondConn  // see borrowRecords
 }
 
 // newRemote returns a remote that connects with its first call.
@@ -100,6 +101,7 @@ func (r *remote) close() {
 	r.ops.Close()
 	_ = r.conn.Close() // it fails only if the connection is closed already
 	r.relayedBulk.close()
+	r.borrowing.close()
 	r.watching.Wait()
 	r.conn.Discard() // closes the connections that Connect has opened
 }
