@@ -2,7 +2,7 @@ package peers
 
 import (
 	"context"
-	"net"
+	"errors"
 	"slices"
 
 	"github.com/chordkv/chord/internal/contract/forced"
@@ -15,9 +15,12 @@ import (
 // Borrow implements contract.RPCPeers.
 func (p fullPeers) Borrow(ctx context.Context, addr string, q *forced.BorrowRequest) (a forced.BorrowResponse, err error) {
 	var m *chordv1.BorrowResponse
-	if request := wire.BorrowRequestToProto(q); len(q.Keys) > 0 {
+	request := wire.BorrowRequestToProto(q)
+	if len(q.Keys) > 0 {
 		m, err = p.borrowRecords(ctx, addr, request)
-	} else {
+	}
+	// A firewall can block new connections while the established one works.
+	if len(q.Keys) == 0 || errors.Is(err, wire.ErrNotSent) || errors.Is(err, errRerouted) {
 		m, err = ask(ctx, p.Peers, ring.Ref{Addr: addr}, chordv1.NewExchangeServiceClient, chordv1.ExchangeServiceClient.Borrow, request)
 	}
 	if err != nil {
@@ -37,8 +40,7 @@ func (p *Peers) borrowRecords(ctx context.Context, addr string, request *chordv1
 		return nil, err
 	}
 	defer r.release()
-	open := func(ctx context.Context) (net.Conn, error) { return p.open(ctx, r) }
-	conn, err := r.borrowing.get(addr, open, slices.Concat(p.dial, p.routes.dialOptions(addr)))
+	conn, err := r.borrowing.get(r.conn, addr, slices.Concat(p.dial, link.WithGrace(), p.routes.dialOptions(addr)))
 	if err != nil {
 		return nil, err
 	}

@@ -100,7 +100,7 @@ func (r *relaying) openAt(ctx context.Context, addr, guest string) (relay.Leg, e
 	defer via.release()
 	conn := via.conn.ClientConn
 	if link.IsBulk(ctx) {
-		if conn, err = via.relayedBulk.get(addr, via.conn.Open, r.peers.dial); err != nil {
+		if conn, err = via.relayedBulk.get(via.conn, addr, r.peers.dial); err != nil {
 			return relay.Leg{}, err
 		}
 	}
@@ -119,10 +119,10 @@ type secondConn struct {
 	err  error
 }
 
-func (s *secondConn) get(addr string, open func(context.Context) (net.Conn, error), opts []grpc.DialOption) (*grpc.ClientConn, error) {
+func (s *secondConn) get(of *link.Link, addr string, opts []grpc.DialOption) (*grpc.ClientConn, error) {
 	s.once.Do(func() {
-		dial := func(ctx context.Context, _ string) (net.Conn, error) { return open(ctx) }
-		s.conn, s.err = link.NewConn(addr, append([]grpc.DialOption{grpc.WithContextDialer(dial)}, opts...)...)
+		open := func(ctx context.Context, _ string) (net.Conn, error) { return of.Open(ctx) }
+		s.conn, s.err = link.NewConn(addr, append([]grpc.DialOption{grpc.WithContextDialer(open)}, opts...)...)
 	})
 	return s.conn, s.err
 }
