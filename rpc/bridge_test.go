@@ -43,7 +43,7 @@ func routedRing(t *testing.T, secured bool) (a, b, c *routedServer) {
 	return servers[0], servers[1], servers[2]
 }
 
-func routedServers(t *testing.T, count byte, secured bool) (servers []*routedServer) {
+func routedServers(t *testing.T, count byte, secured bool, prepare ...func(*rpc.Server)) (servers []*routedServer) {
 	t.Helper()
 	var addrs []string
 	for n := byte(1); n <= count; n++ {
@@ -67,7 +67,7 @@ func routedServers(t *testing.T, count byte, secured bool) (servers []*routedSer
 		echo := func(_ context.Context, op node.Op) (node.Result, error) {
 			return node.Result{Found: true, Value: op.Key}, nil
 		}
-		serveAs(t, lis, local, &stub{serve: echo, do: echo}, opts)
+		serveAs(t, lis, local, &stub{serve: echo, do: echo}, opts, prepare...)
 		addrs, servers = append(addrs, s.Addr), append(servers, s)
 	}
 	return servers

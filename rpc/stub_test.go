@@ -256,10 +256,13 @@ func serveOn(t testing.TB, lis net.Listener, proc rpc.Processor, opts rpc.Server
 	return serveAs(t, lis, newLocal(1, lis.Addr().String()), proc, opts)
 }
 
-func serveAs(t testing.TB, lis net.Listener, local *rpc.Local, proc rpc.Processor, opts rpc.ServerOptions) *served {
+func serveAs(t testing.TB, lis net.Listener, local *rpc.Local, proc rpc.Processor, opts rpc.ServerOptions, prepare ...func(*rpc.Server)) *served {
 	t.Helper()
 	s := &served{local: local, addr: local.Addr, done: make(chan error, 1)}
 	s.Server = rpc.NewServer(s.local, proc, opts)
+	for _, f := range prepare {
+		f(s.Server)
+	}
 	go func() { s.done <- s.Serve(lis) }()
 	t.Cleanup(func() {
 		s.Stop()

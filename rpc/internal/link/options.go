@@ -66,7 +66,7 @@ func DialOptions(maxMessage int) []grpc.DialOption {
 func ReconnectQuickly() grpc.DialOption { return reconnect(minReconnect, connectTimeout) }
 
 // WithGrace overrides DialOptions for Dial. It leaves connectTimeout and keepaliveTimeout to the link, which counts only the
-// peer's silence and adds the grace. It must not be combined with a dialer other than Link.Open.
+// peer's silence and adds the grace. It must not be combined with a dialer other than Link.OpenWatched.
 func WithGrace() []grpc.DialOption {
 	return []grpc.DialOption{
 		reconnect(maxReconnect, MaxAttemptTime),

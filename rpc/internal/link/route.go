@@ -22,6 +22,12 @@ func (l *Link) Open(ctx context.Context) (net.Conn, error) {
 	return conn, nil
 }
 
+// OpenWatched is like Open, for a gRPC connection with the options of WithGrace. The link times its handshake and its
+// pings, as it does for its own.
+func (l *Link) OpenWatched(ctx context.Context) (net.Conn, error) {
+	return l.liveness.connect(WithBulk(ctx), l.addr)
+}
+
 type bulkKey struct{}
 
 // WithBulk tells a dial function that the connection may carry much data. A function that multiplexes connections must

@@ -3,6 +3,7 @@ package peers
 import (
 	"context"
 	"errors"
+	"net"
 	"slices"
 
 	"github.com/chordkv/chord/internal/contract/forced"
@@ -40,7 +41,8 @@ func (p *Peers) borrowRecords(ctx context.Context, addr string, request *chordv1
 		return nil, err
 	}
 	defer r.release()
-	conn, err := r.borrowing.get(r.conn, addr, slices.Concat(p.dial, link.WithGrace(), p.routes.dialOptions(addr)))
+	open := func(ctx context.Context) (net.Conn, error) { return r.conn.OpenWatched(withOptional(ctx)) }
+	conn, err := r.borrowing.get(addr, open, slices.Concat(p.dial, link.WithGrace(), p.routes.dialOptions(addr)))
 	if err != nil {
 		return nil, err
 	}

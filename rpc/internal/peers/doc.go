@@ -8,6 +8,7 @@
 //   - Only a unary RPC is retried, at most once, and only if a change of the route has ended it. Batched calls are
 //     never retried here, because only the caller knows whether a write may be sent twice.
 //   - An error wraps wire.ErrNotSent only if no attempt can have reached the peer.
+//   - Borrow, which only reads, is exempt from the previous two rules. It first tries a connection of its own.
 //   - Nothing is dialed or sent under Peers.mu, so a slow peer cannot delay the calls to other peers.
 //
 // # Files

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net"
 	"slices"
-	"sync"
 	"sync/atomic"
 
 	"google.golang.org/grpc"
@@ -18,7 +17,6 @@ import (
 	"github.com/chordkv/chord/rpc/internal/link"
 	"github.com/chordkv/chord/rpc/internal/relay"
 	"github.com/chordkv/chord/rpc/internal/self"
-	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
 // relaying implements self.Relaying. To package reach, a connection through a relay is a direct one.
@@ -100,7 +98,7 @@ func (r *relaying) openAt(ctx context.Context, addr, guest string) (relay.Leg, e
 	defer via.release()
 	conn := via.conn.ClientConn
 	if link.IsBulk(ctx) {
-		if conn, err = via.relayedBulk.get(via.conn, addr, r.peers.dial); err != nil {
+		if conn, err = via.relayedBulk.get(addr, via.conn.Open, r.peers.dial); err != nil {
 			return relay.Leg{}, err
 		}
 	}
@@ -110,28 +108,6 @@ func (r *relaying) openAt(ctx context.Context, addr, guest string) (relay.Leg, e
 	}
 	via.pins.Add(1)
 	return leg.OnClose(func() { via.pins.Add(-1) }), nil
-}
-
-// secondConn is a further gRPC connection of a link, which is created on first use.
-type secondConn struct {
-	once sync.Once
-	conn *grpc.ClientConn
-	err  error
-}
-
-func (s *secondConn) get(of *link.Link, addr string, opts []grpc.DialOption) (*grpc.ClientConn, error) {
-	s.once.Do(func() {
-		open := func(ctx context.Context, _ string) (net.Conn, error) { return of.Open(ctx) }
-		s.conn, s.err = link.NewConn(addr, append([]grpc.DialOption{grpc.WithContextDialer(open)}, opts...)...)
-	})
-	return s.conn, s.err
-}
-
-func (s *secondConn) close() {
-	s.once.Do(func() { s.err = wire.ErrClosed })
-	if s.conn != nil {
-		_ = s.conn.Close() // it fails only if the connection is closed already
-	}
 }
 
 func (r *relaying) Hub() *relay.Hub              { return r.hub }

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/connectivity"
 
 	"github.com/chordkv/chord/internal/base/errlike"
@@ -104,6 +106,28 @@ func (r *remote) close() {
 	r.borrowing.close()
 	r.watching.Wait()
 	r.conn.Discard() // closes the connections that Connect has opened
+}
+
+// secondConn is a further gRPC connection of a link, which is created on first use.
+type secondConn struct {
+	once sync.Once
+	conn *grpc.ClientConn
+	err  error
+}
+
+func (s *secondConn) get(addr string, open func(context.Context) (net.Conn, error), opts []grpc.DialOption) (*grpc.ClientConn, error) {
+	s.once.Do(func() {
+		dial := func(ctx context.Context, _ string) (net.Conn, error) { return open(ctx) }
+		s.conn, s.err = link.NewConn(addr, append([]grpc.DialOption{grpc.WithContextDialer(dial)}, opts...)...)
+	})
+	return s.conn, s.err
+}
+
+func (s *secondConn) close() {
+	s.once.Do(func() { s.err = wire.ErrClosed })
+	if s.conn != nil {
+		_ = s.conn.Close() // it fails only if the connection is closed already
+	}
 }
 
 // errRerouted marks a call that ended because its route was replaced. The peer is alive, so the error counts as a

@@ -195,10 +195,21 @@ func (rs *routes) dialer(via string) dialFunc {
 // retransmits a lost SYN after one second.
 const slowConnect = 900 * time.Millisecond
 
+type optionalKey struct{}
+
+// withOptional marks an attempt to connect whose caller can use an established connection instead. Its failure is not
+// reported, because the table might then declare the peer down, and close that connection.
+func withOptional(ctx context.Context) context.Context {
+	return context.WithValue(ctx, optionalKey{}, true)
+}
+
 // reportingDialer is like dialer, but reports failed attempts to the table. Ordinary calls use it, and probes do not.
 func (rs *routes) reportingDialer(via string) dialFunc {
 	dial := rs.dialer(via)
 	return func(ctx context.Context, addr string) (net.Conn, error) {
+		if ctx.Value(optionalKey{}) != nil {
+			return dial(ctx, addr)
+		}
 		slow := time.AfterFunc(slowConnect+rs.Grace(addr), func() { rs.table.Failed(addr, via) })
 		began := time.Now()
 		conn, err := dial(ctx, addr)
