@@ -3,7 +3,6 @@ package rpc_test
 import (
 	"context"
 	"errors"
-	"io"
 	"net"
 	"sync/atomic"
 	"testing"
@@ -31,12 +30,8 @@ func TestBorrowWhileNewConnectionsAreBlocked(t *testing.T) {
 			<-ctx.Done()
 			return nil, ctx.Err()
 		},
-		"rejects": func(context.Context) (net.Conn, error) { return nil, errors.New("no route to host") },
-		"accepts and stays silent": func(context.Context) (net.Conn, error) {
-			near, far := net.Pipe()
-			go func() { _, _ = io.Copy(io.Discard, far) }() // until near is closed
-			return near, nil
-		},
+		"rejects":                  func(context.Context) (net.Conn, error) { return nil, errors.New("no route to host") },
+		"accepts and stays silent": acceptSilently,
 	}
 	for name, dial := range firewalls {
 		t.Run(name, func(t *testing.T) {

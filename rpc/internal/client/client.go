@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -296,16 +297,20 @@ const (
 	enterRounds = 3
 )
 
-// enter returns the first response to a Hello that it sends to several servers concurrently. It makes up to enterRounds
-// attempts.
+// enter returns the first response to a Hello that it sends to several servers concurrently. It gives up after
+// enterRounds rounds, or after Timeout. A round does not count while a server has accepted the connection and is merely
+// slow, because gRPC fails calls at once after a single handshake has timed out.
 func (c *Client) enter(ctx context.Context) (node.Hello, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timeout)
 	defer cancel()
+	// Retries end before the operation's own deadline, so that it reports why no server responded instead of a timeout.
+	retrying, stop := context.WithTimeout(ctx, c.cfg.Timeout-c.cfg.Timeout/10)
+	defer stop()
 	e := &OpError{Op: "hello"}
 	start := time.Now()
-	for round := range enterRounds {
+	for round, counted := 0, 0; counted < enterRounds; round++ {
 		if round > 0 {
-			if err := c.backOff(ctx, round); err != nil {
+			if err := c.backOff(retrying, round); err != nil {
 				break
 			}
 		}
@@ -315,7 +320,10 @@ func (c *Client) enter(ctx context.Context) (node.Hello, error) {
 			return h, nil
 		}
 		e.Err = err
-		if errors.Is(err, wire.ErrWrongCluster) && round < enterRounds-1 {
+		if !slices.ContainsFunc(c.servers.snap.Load().all, func(s *server) bool { return s.conn.AwaitsHandshake() }) {
+			counted++
+		}
+		if errors.Is(err, wire.ErrWrongCluster) && counted < enterRounds {
 			c.awaitReplacement(ctx, own)
 		}
 	}

@@ -46,12 +46,33 @@ func NewTurns() Turns { return make(Turns, maxAttempts) }
 // was dialed with the options of WithGrace.
 func (l *Link) ConnectInTurns(t Turns) { l.liveness.turns = t }
 
+// handshake is an attempt to connect that the peer has accepted.
+type handshake struct {
+	attempt context.Context
+	conn    *countedConn
+}
+
+// AwaitsHandshake reports whether the peer has accepted the latest connection, and has neither completed its handshake
+// nor broken it off. A server that is busy or paused does that.
+func (l *Link) AwaitsHandshake() bool {
+	h := l.liveness.handshake.Load()
+	if h == nil {
+		return false
+	}
+	if reason := h.conn.dead.Load(); reason != nil && errors.Is(*reason, errSilentHandshake) {
+		return true
+	}
+	return !errors.Is(h.attempt.Err(), context.Canceled)
+}
+
 // connect opens a tracked connection for gRPC.
 func (p *liveness) connect(ctx context.Context, addr string) (net.Conn, error) {
 	conn, err := p.attempt(ctx, addr, keepaliveTimeout)
 	if err != nil {
+		p.handshake.Store(nil)
 		return nil, err
 	}
+	p.handshake.Store(&handshake{attempt: ctx, conn: conn})
 	if p.turns == nil { // gRPC times the pings
 		return conn, nil
 	}
