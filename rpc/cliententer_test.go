@@ -65,6 +65,9 @@ func TestClientWaitsForASlowHandshake(t *testing.T) {
 					if err != nil && !errors.Is(err, node.ErrUnreachable) {
 						t.Errorf("got %v, want it to wrap ErrUnreachable", err)
 					}
+					if _, _ = c.Hello(t.Context()); time.Since(began) >= timeout {
+						t.Errorf("two calls in a row took %v, want less than one timeout", time.Since(began))
+					}
 				})
 			})
 		}

@@ -47,6 +47,7 @@ type Client struct {
 	hello    atomic.Pointer[node.Hello] // nil until a server has answered
 	watches  atomic.Int64               // number of open watches
 	searches atomic.Int32               // see maxSearches
+	gaveUp   atomic.Pointer[time.Time]  // when enter last ran out of time; nil if it never has
 
 	nearReads  atomic.Int64 // see noteNearRead
 	shortCalls atomic.Int32 // see UseOneConnection
@@ -298,19 +299,25 @@ const (
 )
 
 // enter returns the first response to a Hello that it sends to several servers concurrently. It gives up after
-// enterRounds rounds, or after Timeout. A round does not count while a server has accepted the connection and is merely
-// slow, because gRPC fails calls at once after a single handshake has timed out.
+// enterRounds rounds, or shortly before Timeout. A round does not count while a server has accepted the connection and
+// is merely slow, because gRPC fails calls at once after a single handshake has timed out.
 func (c *Client) enter(ctx context.Context) (node.Hello, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timeout)
 	defer cancel()
 	// Retries end before the operation's own deadline, so that it reports why no server responded instead of a timeout.
-	retrying, stop := context.WithTimeout(ctx, c.cfg.Timeout-c.cfg.Timeout/10)
+	margin := c.cfg.Timeout / 10
+	retrying, stop := context.WithTimeout(ctx, c.cfg.Timeout-margin)
 	defer stop()
+	// Some operations ask again as soon as their first Hello has failed, and must not wait twice.
+	last := c.gaveUp.Load()
+	waits := last == nil || time.Since(*last) > margin
 	e := &OpError{Op: "hello"}
 	start := time.Now()
 	for round, counted := 0, 0; counted < enterRounds; round++ {
 		if round > 0 {
 			if err := c.backOff(retrying, round); err != nil {
+				now := time.Now()
+				c.gaveUp.Store(&now)
 				break
 			}
 		}
@@ -320,7 +327,7 @@ func (c *Client) enter(ctx context.Context) (node.Hello, error) {
 			return h, nil
 		}
 		e.Err = err
-		if !slices.ContainsFunc(c.servers.snap.Load().all, func(s *server) bool { return s.conn.AwaitsHandshake() }) {
+		if !waits || !slices.ContainsFunc(c.servers.snap.Load().all, func(s *server) bool { return s.conn.AwaitsHandshake() }) {
 			counted++
 		}
 		if errors.Is(err, wire.ErrWrongCluster) && counted < enterRounds {
