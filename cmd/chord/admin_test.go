@@ -1,13 +1,21 @@
 package main
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"io"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/internal/testutil/memnet"
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/rpc"
+	"github.com/chordkv/chord/rpc/access"
 )
 
 // operations are the commands that change something at one process, and what that then has done.
@@ -83,4 +91,45 @@ func TestBackupAllButOne(t *testing.T) {
 	if got, want := strings.Join(w.admin.asked, " "), "backup /mnt/all/127.0.0.1_7400 backup /mnt/all/127.0.0.1_7420"; got != want {
 		t.Errorf("asked for %q, want %q", got, want)
 	}
+}
+
+// hungClient is a client whose server accepts connections and never responds.
+type hungClient struct{ client }
+
+func (hungClient) Hello(ctx context.Context) (rpc.Hello, error) {
+	<-ctx.Done()
+	return rpc.Hello{}, ctx.Err()
+}
+
+// A long timeout must not keep a command at a hung server while its context lists others.
+func TestAdminCommandSkipsAHungServer(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		const hung, healthy = "10.0.0.1:7400", "10.0.0.2:7400"
+		w := newWorld()
+		w.contexts = access.NewContexts(filepath.Join(t.TempDir(), "contexts"))
+		token, err := access.ParseToken(tokenOf(t, ringSecret, aliceGrant, time.Now(), 0))
+		if err != nil {
+			t.Fatal(err)
+		}
+		prod := &access.Context{Name: "prod", Ring: "prod", Servers: []string{hung, healthy}, Token: token, Learned: time.Now()}
+		if err := w.contexts.Save(prod); err != nil {
+			t.Fatal(err)
+		}
+		w.dial = func(cfg rpc.ClientConfig) (client, error) {
+			if slices.Equal(cfg.Servers, []string{hung}) {
+				return hungClient{w.ring}, nil
+			}
+			return w.ring, nil
+		}
+		var asked string
+		w.dialAdmin = func(addr string, _ *access.Pass) (operatorClient, io.Closer, error) {
+			asked = addr
+			return nil, nil, errors.New("the test ends here")
+		}
+		began := time.Now()
+		w.chord(t, "status", "--context", "prod", "--timeout", "1m")
+		if took := time.Since(began); asked != healthy || took > 5*time.Second {
+			t.Errorf("asked %q after %v, want %s within 5s: %s", asked, took, healthy, &w.err)
+		}
+	})
 }
