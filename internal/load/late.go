@@ -122,7 +122,11 @@ func (l *Lateness) publish(now time.Time) {
 	l.grace, l.cpu = grace, cpu
 	maps.DeleteFunc(l.warnings, func(_ string, w lateWarning) bool { return now.After(w.until) })
 	common, remembered := commonGrace(l.warnings), l.crowdGrace>>(now.Sub(l.crowdSeen)/crowdHalfLife)
-	if len(l.warnings) >= crowdPeers && common >= remembered {
+	crowd := len(l.warnings) >= crowdPeers
+	if crowd && common >= lateness.MaxGrace {
+		common = lateness.CrowdGrace
+	}
+	if crowd && common >= remembered {
 		l.crowdGrace, l.crowdSeen = common, now
 	}
 	if remembered >= lateness.MinWarning {

@@ -211,3 +211,30 @@ func TestGraceOfACrowdEndsGradually(t *testing.T) {
 		}
 	}
 }
+
+// Only a crowd gets more than MaxGrace, so a small ring replaces a hung server within that limit.
+func TestCrowdAtTheLimitGetsMoreGrace(t *testing.T) {
+	for _, test := range []struct {
+		late, atLimit int
+		want          time.Duration
+	}{
+		{crowdPeers - 1, crowdPeers - 1, lateness.MaxGrace},
+		{crowdPeers, manyPeers - 1, time.Second},
+		{crowdPeers, manyPeers, lateness.CrowdGrace},
+	} {
+		m := newLateMachine()
+		for i := range test.late {
+			grace := time.Second
+			if i < test.atLimit {
+				grace = lateness.MaxGrace
+			}
+			m.Hear(string(rune('a'+i)), grace)
+		}
+		if m.run(time.Second, 1, 1); m.Grace("other") != test.want {
+			t.Errorf("with %d late peers, %d at the limit: got the grace %v, want %v", test.late, test.atLimit, m.Grace("other"), test.want)
+		}
+		if m.run(warningFor+8*crowdHalfLife, 1, 1); m.Grace("other") != 0 {
+			t.Errorf("with %d late peers, %d at the limit: the grace is still %v", test.late, test.atLimit, m.Grace("other"))
+		}
+	}
+}

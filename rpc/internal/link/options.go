@@ -70,7 +70,7 @@ func ReconnectQuickly() grpc.DialOption { return reconnect(minReconnect, connect
 func WithGrace() []grpc.DialOption {
 	return []grpc.DialOption{
 		reconnect(maxReconnect, MaxAttemptTime),
-		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: keepaliveTime, Timeout: keepaliveTimeout + 2*lateness.MaxGrace}),
+		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: keepaliveTime, Timeout: keepaliveTimeout + lateness.CrowdGrace + lateness.MaxGrace}),
 	}
 }
 
