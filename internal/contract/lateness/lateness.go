@@ -9,7 +9,7 @@ import (
 // MaxGrace limits the grace for which a server asks, so that a server that hangs under overload is still replaced.
 const MaxGrace = 8 * time.Second
 
-// CrowdGrace is the grace while a dozen peers run late and several of them ask for MaxGrace, which then no longer tells
+// CrowdGrace is the grace while a dozen peers run late and several of them need MaxGrace, which then no longer tells
 // how late they are. Each false verdict costs new connections, and their handshakes would keep such a ring overloaded
 // for good. It is the limit of Signal.Grace.
 const CrowdGrace = 4 * MaxGrace
