@@ -112,6 +112,8 @@ func testNothingGrowsWithDepartures(t *testing.T) {
 	}
 	after := countElements(survivor)
 	delete(after, "dash.Witness.samples") // one for every ten seconds of the last hour
+	// This hash table has up to four slots for each of the puts that happen to share its shard. Its entries are counted.
+	delete(after, "replica.requestTable.index")
 	for _, field := range slices.Sorted(maps.Keys(after)) {
 		if after[field] > before[field]+tolerance {
 			t.Errorf("%s has grown from %d to %d elements during %d departures", field, before[field], after[field], departures)
