@@ -34,7 +34,8 @@ type limiter struct {
 	lowered time.Duration // work that began earlier says nothing about the current limit
 	round   round
 
-	// The last round's mean latency, and the latency of the last Parts for each unit of cost. Both are 0 after a pause.
+	// The latency that the last round predicts for new work, and the latency of the last Parts for each unit of cost.
+	// Both are 0 after a pause.
 	latency, perCost time.Duration
 
 	floor Cost // see Admission.SetFloor
@@ -105,7 +106,11 @@ func (l *limiter) finish(cost, inFlight Cost, tolerance, began, now time.Duratio
 	mean := max(r.latencies/time.Duration(r.done), 1)
 	l.latency = mean
 	if mean > target && r.late > r.done/4 { // a few unavailable keys raise only the mean
-		l.lower(mean, now)
+		work := min(l.limit, r.peak)
+		if l.lower(mean, now); l.limit < work { // the next work queues behind less, which only the next round would show
+			queueing := float64(mean-l.base) * float64(l.limit) / float64(work)
+			l.latency = min(max(l.base+time.Duration(queueing), l.cut.inherent), mean)
+		}
 	} else {
 		l.raise(float64(r.done) / float64(max(elapsed, mean))) // work ends in batches, so a round can be very short
 	}
