@@ -107,7 +107,10 @@ func (l *limiter) finish(cost, inFlight Cost, tolerance, began, now time.Duratio
 	l.latency = mean
 	if mean > target && r.late > r.done/4 { // a few unavailable keys raise only the mean
 		work := min(l.limit, r.peak)
-		if l.lower(mean, now); l.limit < work { // the next work queues behind less, which only the next round would show
+		l.lower(mean, now)
+		// New work queues behind less, which only the next round would show. If a slow disk has caused the latency, the
+		// prediction is too low for that one round.
+		if l.limit < work {
 			queueing := float64(mean-l.base) * float64(l.limit) / float64(work)
 			l.latency = min(max(l.base+time.Duration(queueing), l.cut.inherent), mean)
 		}
