@@ -119,7 +119,8 @@ var lockCases = []lockCase{
 	},
 	{
 		name: "TERM reaches the group after the command", want: "finished\n", underChord: "TERM\n",
-		script: `hold 'sh -c "trap \"echo TERM; exit\" TERM; echo; sleep $long; echo finished" & wait'; kill $!; rest`,
+		// A sleep that is just starting can miss the signal. In the foreground, it would then delay the shell's trap.
+		script: `hold 'sh -c "trap \"echo TERM; exit\" TERM; sleep $long & echo; wait; echo finished" & wait'; kill $!; rest`,
 	},
 	{
 		name: "children die with the holder", want: "finished\n", underChord: "\n",
