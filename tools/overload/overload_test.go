@@ -3,12 +3,18 @@ package main
 import (
 	"bufio"
 	"context"
+	"errors"
 	"flag"
+	"fmt"
 	"regexp"
 	"strings"
 	"testing"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/chordkv/chord"
 	"github.com/chordkv/chord/internal/testutil/raced"
 )
 
@@ -33,6 +39,21 @@ func TestRepliesAreClassified(t *testing.T) {
 		got, err := test.read(in)
 		if err != nil || got.kind != test.want || in.Buffered() > 0 {
 			t.Errorf("%s: got %s, %v and %d unread bytes, want %s", test.reply, kindNames[got.kind], err, in.Buffered(), kindNames[test.want])
+		}
+	}
+}
+
+func TestErrorsOfCallsAreClassified(t *testing.T) {
+	for err, want := range map[error]kind{
+		nil: succeeded,
+		status.Error(codes.ResourceExhausted, "overloaded"):              overloaded,
+		status.Error(codes.Unknown, "overloaded"):                        unknown,
+		fmt.Errorf("put: %w", status.Error(codes.Unknown, "overloaded")): unknown,
+		errors.New("overloaded"):                                         overloaded,
+		errors.Join(errors.New("overloaded"), chord.ErrUnknown):          unknown,
+	} {
+		if got := outcomeOf(err).kind; got != want {
+			t.Errorf("%v: got %s, want %s", err, kindNames[got], kindNames[want])
 		}
 	}
 }

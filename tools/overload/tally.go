@@ -64,13 +64,20 @@ func failure(text string) outcome {
 	return outcome{other, text}
 }
 
+// A statusError is an error of a gRPC call.
+type statusError interface {
+	error
+	GRPCStatus() *status.Status
+}
+
 // outcomeOf classifies the result of a Go or gRPC call.
 func outcomeOf(err error) outcome {
 	if err == nil {
 		return outcome{}
 	}
-	s, isStatus := status.FromError(err)
-	if errors.Is(err, chord.ErrUnknown) || isStatus && s.Code() == codes.Unknown {
+	// status.FromError would format every error of the Go client once more, and a crowd gets thousands each second.
+	s, isStatus := errors.AsType[statusError](err)
+	if errors.Is(err, chord.ErrUnknown) || isStatus && s.GRPCStatus().Code() == codes.Unknown {
 		return outcome{unknown, err.Error()}
 	}
 	return failure(err.Error())
