@@ -241,11 +241,11 @@ func putter(t *testing.T, addr string, plain bool) func(ctx context.Context, key
 	}
 }
 
-// A refusal must cost less than the work that it avoids. If the expected wait is too long, the server does not even wait
-// for the request.
+// A refusal must cost less than the work that it avoids. If the queue is full and the expected wait is too long, the
+// server does not even wait for the request.
 func TestFullQueueRefusesRPCsAtTheirHeaders(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		s := serve(t, placedStub{&stub{}}, rpc.ServerOptions{})
+		s := serve(t, placedStub{&stub{}}, rpc.ServerOptions{MaxLoad: 8 << 20})
 		admission := s.Internal(contract.InModule{}).Admission()
 		defer doortest.Occupy(admission)()
 		conn, err := rpc.NewConn(s.addr)
@@ -255,8 +255,9 @@ func TestFullQueueRefusesRPCsAtTheirHeaders(t *testing.T) {
 		var waiting sync.WaitGroup
 		defer waiting.Wait()
 		defer conn.Close()
-		for i := range 8 {
-			waiting.Go(func() { _, _ = chordv1.NewKVServiceClient(conn).Put(t.Context(), &chordv1.PutRequest{Key: key(i)}) })
+		for i := range 60 { // their values take most of the memory for requests
+			put := &chordv1.PutRequest{Key: key(i), Value: make([]byte, 100_000)}
+			waiting.Go(func() { _, _ = chordv1.NewKVServiceClient(conn).Put(t.Context(), put) })
 		}
 		const timeout = 900 * time.Millisecond
 		time.Sleep(timeout) // the queue has not moved for that long

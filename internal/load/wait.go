@@ -30,6 +30,11 @@ const (
 	minWaitingRPCs   = 4096
 	// fewRPCs is how many RPCs of a connection may wait in any case.
 	fewRPCs = 8
+	// manyRPCs is half of the streams of a connection. Without a free one, an RPC would time out in its client.
+	manyRPCs = 512
+	// lateRefusalRate is the Cost per second that may wait in vain before RPCs are refused on arrival. That is about a
+	// thousand puts of 10 KB.
+	lateRefusalRate = 10_000 * Write
 )
 
 // Tolerance returns how long admitted work may queue, if it has the given timeout. An attempt has only half of the
@@ -197,8 +202,8 @@ func (t Ticket) unlessTooLate(p Patience, cost Cost) (Ticket, error) {
 }
 
 // RefusesRPC reports whether a unary RPC must be refused without waiting, which is much cheaper than a later refusal.
-// memory is the server's memory for requests.
-func (c *Client) RefusesRPC(timeout time.Duration, memory int) bool {
+// memory is the server's memory for requests, of which the values of unary RPCs take used.
+func (c *Client) RefusesRPC(timeout time.Duration, memory, used int) bool {
 	a, q := c.admission, &c.admission.queue
 	now := a.lock()
 	defer a.mu.Unlock()
@@ -207,11 +212,22 @@ func (c *Client) RefusesRPC(timeout time.Duration, memory int) bool {
 		return false
 	case len(q.waiters) >= max(minWaitingRPCs, memory/waitingRPCMemory):
 		return true
-	case now-q.formed < min(timeout/2, maxSample):
+	case now-q.formed < min(timeout/2, maxSample), c.mayWaitInVain(timeout, memory, used):
 		return false
 	}
 	arrived := a.start.Add(now)
 	return c.expectedWait(now) > a.latest(ForOperation(arrived, timeout)).Sub(arrived)
+}
+
+// mayWaitInVain reports whether an RPC should wait even if it will be refused. A pool of workers sends its next RPC as
+// soon as one is refused, and only a wait slows it down. The later refusals must cost little, however, and the waiting
+// RPCs must leave memory and streams for others. The caller holds the lock.
+func (c *Client) mayWaitInVain(timeout time.Duration, memory, used int) bool {
+	if c.admission.parent != nil { // the values in the bulk lane have a much tighter limit on their memory
+		return false
+	}
+	cheap := float64(c.admission.queue.cost) < float64(lateRefusalRate)*(timeout/2).Seconds()
+	return cheap && used < memory/3*2 && c.waiting < manyRPCs
 }
 
 // expectedWait estimates how long the client's next request will be in the queue. Clients take turns, so it waits for

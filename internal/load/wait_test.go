@@ -12,43 +12,51 @@ import (
 
 // rpcs sends unary RPCs on one connection, as the server admits them.
 type rpcs struct {
-	client  Client
-	at      *bottleneck
-	timeout time.Duration
-	all     sync.WaitGroup
+	client     Client
+	at         *bottleneck
+	timeout    time.Duration
+	valueBytes int
+	usedMemory int // of 1 GiB
+	all        sync.WaitGroup
 
 	mu                           sync.Mutex
 	served, refused, early, late int
 	longestWait                  time.Duration
 }
 
-func (r *rpcs) send(t *testing.T) {
-	r.all.Go(func() {
-		began, early := time.Now(), r.client.RefusesRPC(r.timeout, 1<<30)
-		err := ErrOverloaded
-		var ticket Ticket
-		if !early {
-			ticket, err = r.client.Await(t.Context(), 5*Write, 5*Write, ForOperation(began, r.timeout))
-		}
-		waited := time.Since(began)
-		if err == nil {
-			r.at.execute(1)
-			ticket.Release()
-		}
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		r.longestWait = max(r.longestWait, waited)
-		switch {
-		case early:
-			r.early++
-		case err != nil:
-			r.refused++
-		case time.Since(began) > r.timeout:
-			r.late++
-		default:
-			r.served++
-		}
-	})
+func (r *rpcs) send(t *testing.T) { r.all.Go(func() { r.call(t) }) }
+
+func (r *rpcs) call(t *testing.T) {
+	began, early := time.Now(), r.client.RefusesRPC(r.timeout, 1<<30, r.usedMemory)
+	err, cost := ErrOverloaded, 5*Write+Bytes(r.valueBytes)
+	var ticket Ticket
+	if !early {
+		ticket, err = r.client.Await(t.Context(), cost, cost, ForOperation(began, r.timeout))
+	}
+	waited := time.Since(began)
+	if err == nil {
+		r.at.execute(1)
+		ticket.Release()
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.longestWait = max(r.longestWait, waited)
+	switch {
+	case early:
+		r.early++
+	case err != nil:
+		r.refused++
+	case time.Since(began) > r.timeout:
+		r.late++
+	default:
+		r.served++
+	}
+}
+
+func (r *rpcs) resetCounts() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.served, r.refused, r.early, r.late, r.longestWait = 0, 0, 0, 0, 0
 }
 
 func TestBurstWaitsForAsLongAsItCanFinish(t *testing.T) {
@@ -77,24 +85,65 @@ func TestBurstWaitsForAsLongAsItCanFinish(t *testing.T) {
 // Waiting for longer would serve no additional request, and a refusal after a wait costs the server more.
 func TestLastingOverloadIsRefusedEarly(t *testing.T) {
 	const perCommand, timeout = 4 * time.Millisecond, 2 * time.Second
-	raced.Bubble(t, func(t *testing.T) {
-		r := &rpcs{client: new(Admission).NewClient(Tolerance(UsualTimeout)), at: &bottleneck{perCommand: perCommand}, timeout: timeout}
-		offer := func(d time.Duration) {
-			for range 3 * d / perCommand {
-				r.send(t)
-				time.Sleep(perCommand / 3)
+	for _, test := range []struct {
+		name                   string
+		valueBytes, usedMemory int
+		factor                 time.Duration
+	}{{"large values", 100_000, 0, 3}, {"many streams", 0, 0, 8}, {"little memory", 0, 1 << 30, 3}} {
+		raced.Bubble(t, func(t *testing.T) {
+			r := &rpcs{
+				client: new(Admission).NewClient(Tolerance(UsualTimeout)), at: &bottleneck{perCommand: perCommand},
+				timeout: timeout, valueBytes: test.valueBytes, usedMemory: test.usedMemory,
 			}
+			offer := func(d time.Duration) {
+				for range test.factor * d / perCommand {
+					r.send(t)
+					time.Sleep(perCommand / test.factor)
+				}
+			}
+			offer(2 * timeout)
+			r.resetCounts()
+			offer(2 * timeout)
+			r.all.Wait()
+			if r.served < int(2*timeout/perCommand) || r.late > 0 || r.refused > r.early/4 || r.longestWait > timeout/2 {
+				t.Errorf("%s: %d served, %d late, %d refused at once and %d after up to %v",
+					test.name, r.served, r.late, r.early, r.refused, r.longestWait)
+			}
+		})
+	}
+}
+
+// If its RPCs were refused at once, the pool would send dozens for each one that is served.
+func TestPoolOfWorkersIsSlowedDown(t *testing.T) {
+	const workers, perCommand, timeout, roundTrip = 500, 4 * time.Millisecond, 2 * time.Second, 20 * time.Millisecond
+	raced.Bubble(t, func(t *testing.T) {
+		r := &rpcs{
+			client: new(Admission).NewClient(Tolerance(UsualTimeout)), at: &bottleneck{perCommand: perCommand},
+			timeout: timeout, valueBytes: 10_000,
 		}
-		offer(2 * timeout)
-		r.mu.Lock()
-		r.served, r.refused, r.early, r.late, r.longestWait = 0, 0, 0, 0, 0
-		r.mu.Unlock()
-		offer(2 * timeout)
+		end := time.Now().Add(4 * timeout)
+		for range workers {
+			r.all.Go(func() {
+				for time.Now().Before(end) {
+					r.call(t)
+					time.Sleep(roundTrip)
+				}
+			})
+		}
+		time.Sleep(2 * timeout)
+		r.resetCounts()
 		r.all.Wait()
-		if r.served < int(2*timeout/perCommand) || r.late > 0 || r.refused > r.early/4 || r.longestWait > timeout/2 {
+		if r.served < int(2*timeout/perCommand) || r.late > 0 || r.early+r.refused > 3*r.served || r.longestWait > timeout/2 {
 			t.Errorf("%d served, %d late, %d refused at once and %d after up to %v", r.served, r.late, r.early, r.refused, r.longestWait)
 		}
 	})
+}
+
+func TestBulkRPCsDoNotWaitInVain(t *testing.T) {
+	c := new(Admission).NewClient(redisTolerance)
+	if !c.mayWaitInVain(time.Minute, 1<<30, 0) || c.Lane(bulkCost).mayWaitInVain(time.Minute, 1<<30, 0) {
+		t.Error("only the RPCs of the main lane should wait")
+	}
 }
 
 func TestMemoryLimitsWaitingRPCs(t *testing.T) {
@@ -105,7 +154,7 @@ func TestMemoryLimitsWaitingRPCs(t *testing.T) {
 		for range minWaitingRPCs {
 			crowd.enqueue(maxCost, maxCost)
 		}
-		if !crowd.RefusesRPC(time.Minute, 8<<20) || crowd.RefusesRPC(time.Minute, 32<<20) || light.RefusesRPC(time.Minute, 8<<20) {
+		if !crowd.RefusesRPC(time.Minute, 8<<20, 0) || crowd.RefusesRPC(time.Minute, 32<<20, 0) || light.RefusesRPC(time.Minute, 8<<20, 0) {
 			t.Error("only the crowd on the small server should be refused")
 		}
 	})

@@ -51,7 +51,7 @@ func (s *Server) awaitTurn(ctx context.Context, cost load.Cost) (load.Ticket, er
 		return ticket, nil
 	}
 	left := s.timeout(ctx, 0)
-	if client.RefusesRPC(left, s.opts.MaxLoad) {
+	if s.refusesRPC(client, left) {
 		s.admission.NoteRefused(1)
 		return load.Ticket{}, wire.ErrOverloaded
 	}
@@ -62,17 +62,22 @@ func (s *Server) awaitTurn(ctx context.Context, cost load.Cost) (load.Ticket, er
 	return ticket, err
 }
 
+// refusesRPC reports whether a client's unary RPC must be refused without waiting.
+func (s *Server) refusesRPC(client *load.Client, timeout time.Duration) bool {
+	return client.RefusesRPC(timeout, s.opts.MaxLoad, int(s.accounts.load.unary.Load()))
+}
+
 // overloadedStatus is encoded only once, because a server may have to send it several times for each RPC that it serves.
 var overloadedStatus = wire.OwnStatus(wire.ErrOverloaded)
 
 // shed refuses an RPC that awaitTurn would refuse, as soon as its headers have arrived. A later refusal costs a goroutine
-// and a copy of the value, and would leave no CPU time for the admitted RPCs.
+// and a copy of the value, and a flood of them would leave no CPU time for the admitted RPCs.
 func (s *Server) shed(ctx context.Context, method string) error {
 	deadline, timed := ctx.Deadline()
 	if !admittedMethods[method] || timed && time.Until(deadline) > maxShedTimeout {
 		return nil
 	}
-	if !ctx.Value(callerKey{}).(*caller).admission.RefusesRPC(s.timeout(ctx, 0), s.opts.MaxLoad) {
+	if !s.refusesRPC(&ctx.Value(callerKey{}).(*caller).admission, s.timeout(ctx, 0)) {
 		return nil
 	}
 	s.admission.NoteRefused(1)

@@ -23,6 +23,7 @@ type requestBytes struct {
 	limit    int64
 	capacity *semaphore.Weighted
 	waiting  atomic.Int64              // total size of the unary RPCs that are waiting
+	unary    atomic.Int64              // total size of the unary RPCs that have capacity
 	stalled  atomic.Int64              // streams that are not read for lack of capacity
 	resumed  atomic.Pointer[time.Time] // when the last of them got its capacity
 }
