@@ -25,6 +25,9 @@ var permanent = []error{rpc.ErrClosed, access.ErrLogin, access.ErrDenied, access
 
 // Unavailable reports whether the ring could not serve an operation in time, so that a later attempt may succeed.
 func Unavailable(err error) bool {
+	if op, ok := err.(*rpc.OpError); ok { // each search through it would allocate
+		err = op.Err
+	}
 	is := func(target error) bool { return errors.Is(err, target) }
 	return slices.ContainsFunc(unavailable, is) && !slices.ContainsFunc(permanent, is)
 }
@@ -47,7 +50,6 @@ var (
 // Classify makes an error of the ring match ErrUnavailable or ErrWrongType where that applies. The error keeps its
 // causes, and its text except for internal keys.
 func Classify(err error) error {
-	err = hideInternalKeys(err)
 	if err == nil {
 		return nil
 	}
@@ -58,6 +60,9 @@ func Classify(err error) error {
 	if errors.As(err, &c) && c.Conflict == node.WrongForm {
 		return &classifiedError{err, ErrWrongType}
 	}
+	if text, reworded := hideInternalKeys(err); reworded {
+		return Reword(err, text)
+	}
 	return err
 }
 
@@ -65,6 +70,12 @@ func Classify(err error) error {
 type classifiedError struct {
 	error
 	class error
+}
+
+// Error builds the text only on demand, because an overloaded program gets thousands of refusals each second.
+func (e *classifiedError) Error() string {
+	text, _ := hideInternalKeys(e.error)
+	return text
 }
 
 func (e *classifiedError) Unwrap() error { return e.error }
@@ -76,15 +87,12 @@ var internalKey = regexp.MustCompile(`"\\x00chord\.([a-z]+)\\x00((?:[^"\\]|\\.)*
 
 // hideInternalKeys replaces the internal keys in the text of an error by what they stand for. It works on the text,
 // because a part of the text comes from servers.
-func hideInternalKeys(err error) error {
-	if _, ok := errors.AsType[*rpc.OpError](err); !ok {
-		return err
+func hideInternalKeys(err error) (text string, reworded bool) {
+	text = err.Error()
+	if _, ok := errors.AsType[*rpc.OpError](err); !ok || !strings.Contains(text, `\x00chord.`) {
+		return text, false
 	}
-	text := err.Error()
-	if !strings.Contains(text, `\x00chord.`) {
-		return err
-	}
-	return &rewordedError{err, internalKey.ReplaceAllStringFunc(text, func(key string) string {
+	return internalKey.ReplaceAllStringFunc(text, func(key string) string {
 		switch parts := internalKey.FindStringSubmatch(key); parts[1] {
 		case "journal":
 			return `"` + parts[2] + `"` // the transaction's hash tag
@@ -92,7 +100,7 @@ func hideInternalKeys(err error) error {
 			return "a part of the value"
 		}
 		return "a reserved key"
-	})}
+	}), true
 }
 
 // Reword returns an error that wraps err, but has another text.
