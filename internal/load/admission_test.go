@@ -106,11 +106,11 @@ func TestLimitFollowsCapacity(t *testing.T) {
 				if light.done == 0 || light.longestWait > at.delay+redisTolerance/2 {
 					t.Errorf("the light client did %d writes, and waited for up to %v", light.done, light.longestWait)
 				}
-				if s := a.Stats(); !s.Overloaded || s.Refused != 0 {
+				if s := a.Stats(); !s.Overloaded || s.Refused != 0 || !a.Delaying() {
 					t.Errorf("during the overload: %+v", s)
 				}
 				time.Sleep(3 * time.Second)
-				if s := a.Stats(); s.Overloaded || s.Waiting != 0 {
+				if s := a.Stats(); s.Overloaded || s.Waiting != 0 || a.Delaying() {
 					t.Errorf("after the overload: %+v", s)
 				}
 			})

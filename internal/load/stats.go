@@ -86,6 +86,13 @@ func (a *Admission) Stats() Stats {
 	}
 }
 
+// Delaying reports whether the limit has delayed requests noticeably in the last two seconds.
+func (a *Admission) Delaying() bool {
+	now := a.lock()
+	a.mu.Unlock()
+	return a.record().lately(now)
+}
+
 // NoteRefused counts requests that the caller has refused without waiting.
 func (a *Admission) NoteRefused(requests int) {
 	h := a.record()

@@ -99,7 +99,7 @@
 //   - yield*.go: yielding the CPU during such bulk work.
 //   - pebble_promises.go: election state, and its use after a restore.
 //   - pebble_tombstones.go, pebble_expiry.go: the index of tombstones and expiry times.
-//   - pebble_tree.go, pebble_recount.go, pebble_census.go: storing and maintaining the summaries.
+//   - pebble_tree.go, pebble_recount.go, pebble_postpone.go, pebble_census.go: storing and maintaining the summaries.
 //   - pebble_cache.go: the sizes of the caches, which keys enter the key cache, and its consistency with the database.
 //   - pebble_readahead.go: concurrent reads of uncached keys.
 //   - pebble_scrub.go, pebble_lost.go: finding and recording corruption.

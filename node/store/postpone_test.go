@@ -1,0 +1,71 @@
+package store_test
+
+import (
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/chordkv/chord/internal/contract"
+	"github.com/chordkv/chord/node/store"
+)
+
+// applySingly writes records one at a time, because a large batch would split its leaves in advance.
+func applySingly(t *testing.T, s *store.Pebble, from, to, size int) {
+	t.Helper()
+	for i := from; i < to; i++ {
+		apply(t, s, put(fmt.Sprint("key-", i), strings.Repeat("v", size), 1))
+	}
+}
+
+// An overloaded store postpones a split only while the leaf stays below 4 MiB and has at most 256 records.
+func TestPostponedSplitsHaveALimit(t *testing.T) {
+	for name, c := range map[string]struct{ size, most int }{
+		"bytes":   {20 << 10, 128}, // the tree counts 32 KiB for each
+		"records": {5 << 10, 256},
+	} {
+		t.Run(name, func(t *testing.T) {
+			opts, disk := meteredOptions()
+			s := openPebble(t, "records", opts)
+			s.Internal(contract.InModule{}).SetOverloaded(func() bool { return true })
+			applySingly(t, s, 0, c.most, c.size)
+			noError(t, s.Flush())
+			disk.read.Store(0)
+			noError(t, s.Recount())
+			if leaves, read := s.Leaves(), disk.read.Load(); leaves != 1 || read > 0 {
+				t.Errorf("at the limit: got %d leaves after reading %d bytes, want 1 and no read", leaves, read)
+			}
+			applySingly(t, s, c.most, c.most+1, c.size)
+			noError(t, s.Recount())
+			if leaves := s.Leaves(); leaves != 16 {
+				t.Errorf("past the limit: got %d leaves, want 16", leaves)
+			}
+			wantTree(t, s, c.most+1)
+		})
+	}
+}
+
+// A postponed split happens after the overload, even if the leaf is never written again.
+func TestSplitsResumeAfterOverload(t *testing.T) {
+	t.Parallel()
+	opts := smallOptions()
+	opts.FS = vfs.NewMem()
+	s := openPebble(t, "records", opts)
+	var ended atomic.Bool
+	var asked atomic.Int64
+	s.Internal(contract.InModule{}).SetOverloaded(func() bool {
+		overloaded := !ended.Load()
+		asked.Add(1)
+		return overloaded
+	})
+	applySingly(t, s, 0, 33, 20<<10)                     // only the last write makes the leaf crowded
+	waitFor(t, func() bool { return asked.Load() >= 2 }) // for the split, and in the first poll
+	if leaves := s.Leaves(); leaves != 1 {
+		t.Errorf("during the overload: got %d leaves, want 1", leaves)
+	}
+	ended.Store(true)
+	waitFor(t, func() bool { return s.Leaves() == 16 })
+	wantTree(t, s, 33)
+}
