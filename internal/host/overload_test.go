@@ -4,7 +4,10 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/chordkv/chord/internal/contract"
+	"github.com/chordkv/chord/internal/testutil/doortest"
 	"github.com/chordkv/chord/internal/testutil/memnet"
 	"github.com/chordkv/chord/internal/testutil/testtier"
 )
@@ -42,4 +45,21 @@ func testCacheTakesBurstOfLargeValues(t *testing.T) {
 			}
 		}
 	}
+}
+
+// The store postpones background work from the first noticeable wait of a client until shortly after the last.
+func TestStoreLearnsOfOverload(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		p := (&examinedRing{t: t}).start(onDisk(t), 1)
+		overloaded := p.data.Pebble().Internal(contract.InModule{}).Overloaded
+		before := overloaded()
+		free := doortest.Occupy(p.admission)
+		time.Sleep(100 * time.Millisecond)
+		free()
+		during := overloaded()
+		time.Sleep(4 * time.Second)
+		if after := overloaded(); before || !during || after {
+			t.Errorf("overloaded before, during and after the waits: %v, %v, %v", before, during, after)
+		}
+	})
 }

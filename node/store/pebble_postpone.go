@@ -9,7 +9,8 @@ import (
 
 // Keys are spread evenly, so all leaves of the hash tree become crowded at about the same time, and their splits read
 // the whole store. With large values, that takes a fifth of an overloaded server's throughput. Such a server therefore
-// postpones the splits until the overload ends, or until the leaves are four times as large.
+// postpones the splits until the overload ends, or until a leaf reaches the limits of [hashtree.Block.CanPostpone].
+// That helps only with an overload that ends, because a later split has more to read.
 
 // overloadPoll is how often a store that postpones splits asks whether the overload has ended.
 const overloadPoll = time.Second
@@ -17,12 +18,15 @@ const overloadPoll = time.Second
 // SetOverloaded implements contract.DiskStore.
 func (p fullPebble) SetOverloaded(overloaded func() bool) { p.tree.overloaded.Store(&overloaded) }
 
+// Overloaded implements contract.DiskStore.
+func (p fullPebble) Overloaded() bool { return p.tree.isOverloaded() }
+
 func (t *treeState) isOverloaded() bool {
 	overloaded := t.overloaded.Load()
 	return overloaded != nil && (*overloaded)()
 }
 
-// postpones reports whether the split of a crowded leaf must wait for resumeSplits.
+// postpones reports whether the split of a crowded leaf must wait for the end of the overload.
 func (t *treeState) postpones(leaf *hashtree.Block) bool {
 	if !leaf.CanPostpone() || !t.isOverloaded() {
 		return false
@@ -31,13 +35,37 @@ func (t *treeState) postpones(leaf *hashtree.Block) bool {
 	return true
 }
 
-// resumeSplits splits all crowded leaves, unless the server is still overloaded.
-func (p *Pebble) resumeSplits(ctx context.Context) error {
-	if p.tree.isOverloaded() {
-		return nil
+// postponedSplits is the state with which maintainTree catches up after an overload.
+type postponedSplits struct {
+	leaves []hashtree.Site  // that were crowded when the overload ended
+	next   <-chan time.Time // nil if no step is scheduled
+}
+
+// due returns a channel that signals the next step. It is nil if there is nothing to do.
+func (s *postponedSplits) due(t *treeState) <-chan time.Time {
+	switch {
+	case s.next != nil:
+	case len(s.leaves) > 0:
+		s.next = time.After(0)
+	case t.postponing.Load():
+		s.next = time.After(overloadPoll)
 	}
-	// A write changes its leaf before it reads this flag. It therefore either requests the split, or is seen below.
-	p.tree.postponing.Store(false)
-	p.tree.overflowed.Store(true)
-	return p.splitOverflowed(ctx)
+	return s.next
+}
+
+// step splits one leaf, or checks whether the overload has ended. Splitting all leaves can take minutes, for which
+// salvages and checkpoints must not wait.
+func (s *postponedSplits) step(ctx context.Context, p *Pebble) error {
+	s.next = nil
+	if len(s.leaves) > 0 {
+		at := s.leaves[0]
+		s.leaves = s.leaves[1:]
+		return p.splitCrowded(ctx, at.Prefix)
+	}
+	if !p.tree.isOverloaded() {
+		// A write changes its leaf before it reads this flag. It therefore either requests the split, or is seen below.
+		p.tree.postponing.Store(false)
+		s.leaves = p.tree.root.CrowdedLeaves(hashtree.Site{}, nil)
+	}
+	return nil
 }

@@ -20,7 +20,7 @@ func applySingly(t *testing.T, s *store.Pebble, from, to, size int) {
 	}
 }
 
-// An overloaded store postpones a split only while the leaf stays below 4 MiB and has at most 256 records.
+// An overloaded store postpones a split only while the leaf has at most 4 MiB and 256 records.
 func TestPostponedSplitsHaveALimit(t *testing.T) {
 	for name, c := range map[string]struct{ size, most int }{
 		"bytes":   {20 << 10, 128}, // the tree counts 32 KiB for each
@@ -68,4 +68,35 @@ func TestSplitsResumeAfterOverload(t *testing.T) {
 	ended.Store(true)
 	waitFor(t, func() bool { return s.Leaves() == 16 })
 	wantTree(t, s, 33)
+	applySingly(t, s, 33, 600, 20<<10)
+	waitFor(t, func() bool { return s.Leaves() > 16 })
+}
+
+// Writes do not keep waking the store's goroutine for a split that it has postponed.
+func TestPostponedSplitIsRequestedOnce(t *testing.T) {
+	opts, _ := meteredOptions()
+	s, asked := openPebble(t, "records", opts), 0
+	s.Internal(contract.InModule{}).SetOverloaded(func() bool { asked++; return true })
+	for i := range 50 {
+		applySingly(t, s, i, i+1, 20<<10)
+		noError(t, s.Recount())
+	}
+	if asked != 1 {
+		t.Errorf("the store has considered the split %d times, want once", asked)
+	}
+}
+
+// A leaf with corrupt data is recounted after a write, even if its split could wait.
+func TestOverloadPostponesNoRepair(t *testing.T) {
+	opts, _ := meteredOptions()
+	s := openPebble(t, "records", opts)
+	s.Internal(contract.InModule{}).SetOverloaded(func() bool { return true })
+	applySingly(t, s, 0, 50, 20<<10)
+	noError(t, s.Recount(), s.SetRaw(store.DiskKey([]byte("key-3")), []byte("spoilt")), last(s.Scrub(t.Context())))
+	applySingly(t, s, 3, 4, 20<<10)
+	noError(t, s.Recount())
+	if leaves := s.Leaves(); leaves != 16 {
+		t.Errorf("got %d leaves, want the 16 of a recount", leaves)
+	}
+	wantTree(t, s, 50)
 }
