@@ -150,13 +150,18 @@ func (c *Client) TooLateToWrite(p Patience, grace time.Duration) bool {
 	left := p.since.Add(p.timeout).Sub(a.start.Add(now))
 	lasting := now < q.lastingUntil || q.standing && now-q.formed > p.timeout || c.backedUp(p, left, now)
 	if !lasting {
-		return left < min(grace, p.timeout)/2
+		return TooLateInBurst(p, grace)
 	}
 	if left >= 2*grace {
 		return false
 	}
 	q.lastingUntil = max(q.lastingUntil, now+p.timeout) // refusals empty the queue, which would then look like that of a new burst
 	return true
+}
+
+// TooLateInBurst is TooLateToWrite for a write that needs time only for the program's usual delay.
+func TooLateInBurst(p Patience, grace time.Duration) bool {
+	return grace > 0 && time.Until(p.since.Add(p.timeout)) < min(grace, p.timeout)/2
 }
 
 // backedUp reports whether requests keep arriving, although the queue is already longer than the given wait. The rate of

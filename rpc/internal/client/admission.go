@@ -38,6 +38,9 @@ const attemptsPerProcessor = 1024
 // attemptsInFlight counts the admitted attempts of all clients in this program, because they share its processors.
 var attemptsInFlight atomic.Int64
 
+// operationsInTurn also counts the operations that wait for admission, or for their refusal.
+var operationsInTurn atomic.Int64
+
 // crowded reports whether this program has more attempts in flight than it has CPU time for.
 func (c *Client) crowded() bool {
 	n := attemptsInFlight.Load()
@@ -67,13 +70,14 @@ type lazyLateness struct {
 // Grace implements lateness.Signal.
 func (l lazyLateness) Grace(string) time.Duration { return l.signal().Grace("") }
 
-// crowdLateness is the signal for a client's connections. It gives grace only while more than one DoAll is in flight,
-// because grace delays the failover from a server that hangs.
+// crowdLateness is the signal for a client's connections. It gives grace only while more than one DoAll is in progress,
+// because grace delays the failover from a server that hangs. Waiting operations count too: a late program keeps few
+// attempts in flight, and those would all time out in the first moment without grace.
 type crowdLateness struct{ lateness.Signal }
 
 // Grace implements lateness.Signal.
 func (l crowdLateness) Grace(peer string) time.Duration {
-	if attemptsInFlight.Load() <= maxInFlight {
+	if operationsInTurn.Load() <= maxInFlight {
 		return 0
 	}
 	return l.Signal.Grace(peer)
@@ -88,6 +92,8 @@ func (a *attempts) attemptInTurn(ctx context.Context, now time.Time) (s *server,
 		result, err = a.attempt(ctx, s, entry, now)
 		return s, entry, result, err
 	}
+	operationsInTurn.Add(1)
+	defer operationsInTurn.Add(-1)
 	patience := load.ForOperation(now, a.deadline.Sub(now))
 	if a.refused { // A second wait must not use up the time that the first one has kept for a stall.
 		patience = a.patience()
@@ -164,9 +170,16 @@ func (a *attempts) awaitTurn(ctx context.Context, s *server, patience load.Patie
 }
 
 // tooLateToWrite reports whether this program runs so late that it would not see the response to a write in time. A
-// refusal is better than an unknown outcome. It applies only to a crowd, whose remaining attempts keep the servers busy.
+// refusal is better than an unknown outcome. It applies only to a crowd.
 func (a *attempts) tooLateToWrite(s *server) bool {
-	return !a.op.Reads() && s.admission.TooLateToWrite(a.patience(), crowdLateness{a.c.lateness}.Grace(""))
+	if a.op.Reads() {
+		return false
+	}
+	grace := crowdLateness{a.c.lateness}.Grace("")
+	if attemptsInFlight.Load() <= maxInFlight { // the servers must stay busy, so the write need not have time for the worst case
+		return load.TooLateInBurst(a.patience(), grace)
+	}
+	return s.admission.TooLateToWrite(a.patience(), grace)
 }
 
 // retriesRefusal reports whether an operation has enough time for another attempt at an overloaded server.

@@ -1,9 +1,12 @@
 package client
 
 import (
+	"context"
 	"errors"
 	"runtime"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/chordkv/chord/internal/contract/lateness"
@@ -50,31 +53,74 @@ func TestOnlyACrowdDelaysTheFailover(t *testing.T) {
 	if grace := signal.Grace(""); grace != 0 {
 		t.Errorf("an idle program got a grace of %v", grace)
 	}
-	attemptsInFlight.Add(maxInFlight + 1)
-	defer attemptsInFlight.Add(-maxInFlight - 1)
+	operationsInTurn.Add(maxInFlight + 1)
+	defer operationsInTurn.Add(-maxInFlight - 1)
 	if signal.Grace("") == 0 {
 		t.Error("a crowd got no grace")
 	}
 }
 
-func TestLateCrowdRefusesWritesThatWouldTimeOut(t *testing.T) {
-	for name, test := range map[string]struct {
-		kind    node.Kind
-		others  int64
-		left    time.Duration
-		refused bool
-	}{
-		"little time": {node.OpPut, maxInFlight + 1, time.Second / 4, true},
-		"enough time": {node.OpPut, maxInFlight + 1, time.Second, false},
-		"no crowd":    {node.OpPut, 0, time.Second / 4, false},
-		"read":        {node.OpGet, maxInFlight + 1, time.Second / 4, false},
-	} {
-		attemptsInFlight.Add(test.others)
-		now := time.Now()
-		a := attempts{c: &Client{lateness: runsLate{}, cfg: ClientConfig{Timeout: time.Minute}}, op: node.Op{Kind: test.kind}, start: now.Add(-time.Second), deadline: now.Add(test.left)}
-		if got := a.tooLateToWrite(&server{admission: newAdmission()}); got != test.refused {
-			t.Errorf("%s: got %v, want %v", name, got, test.refused)
+// A late program keeps few attempts in flight, so its crowd consists mostly of operations that wait.
+func TestWaitingOperationsAreACrowd(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
+		c, err := NewClient(DefaultClientConfig("server:1"))
+		if err != nil {
+			t.Fatal(err)
 		}
-		attemptsInFlight.Add(-test.others)
+		defer c.Close()
+		for s := c.servers.pick(nil); ; {
+			ticket, ok := s.admission.TryAcquire(load.Program)
+			if !ok {
+				break
+			}
+			defer ticket.Cancel()
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		var waiting sync.WaitGroup
+		for range maxInFlight + 1 {
+			waiting.Go(func() {
+				a := attempts{c: c, start: time.Now(), deadline: time.Now().Add(time.Minute)}
+				if _, _, _, err := a.attemptInTurn(ctx, a.start); !errors.Is(err, wire.ErrNotSent) {
+					t.Errorf("got %v, want an operation that was never sent", err)
+				}
+			})
+		}
+		synctest.Wait()
+		signal := crowdLateness{runsLate{}}
+		during := signal.Grace("")
+		cancel()
+		waiting.Wait()
+		if after := signal.Grace(""); during == 0 || after != 0 {
+			t.Errorf("got a grace of %v while operations waited, and %v afterward", during, after)
+		}
+	})
+}
+
+func TestLateCrowdRefusesWritesThatWouldTimeOut(t *testing.T) {
+	const crowd = maxInFlight + 1
+	for name, test := range map[string]struct {
+		kind              node.Kind
+		inFlight, waiting int64
+		left              time.Duration
+		refused           bool
+	}{
+		"little time":                {node.OpPut, crowd, 0, time.Second / 4, true},
+		"enough time":                {node.OpPut, crowd, 0, time.Second, false},
+		"waiting crowd, little time": {node.OpPut, 0, crowd, time.Second / 4, true},
+		"waiting crowd, enough time": {node.OpPut, 0, crowd, time.Second, false},
+		"no crowd":                   {node.OpPut, 0, 0, time.Second / 4, false},
+		"read":                       {node.OpGet, crowd, 0, time.Second / 4, false},
+	} {
+		raced.Bubble(t, func(t *testing.T) {
+			attemptsInFlight.Add(test.inFlight)
+			defer attemptsInFlight.Add(-test.inFlight)
+			operationsInTurn.Add(test.inFlight + test.waiting)
+			defer operationsInTurn.Add(-test.inFlight - test.waiting)
+			now := time.Now()
+			a := attempts{c: &Client{lateness: runsLate{}, cfg: ClientConfig{Timeout: time.Minute}}, op: node.Op{Kind: test.kind}, start: now.Add(-time.Second), deadline: now.Add(test.left)}
+			if got := a.tooLateToWrite(&server{admission: newAdmission()}); got != test.refused {
+				t.Errorf("%s: got %v, want %v", name, got, test.refused)
+			}
+		})
 	}
 }

@@ -75,18 +75,25 @@ func (b *batcher[C, R]) outlive(ctx context.Context, w *waiter[C, R], signal <-c
 	}
 }
 
-// awaitRoom waits until dequeued is closed. It reports false if calls of the given total size, of which w is the first,
-// expire before that.
+// awaitRoom waits until the queue may have room. It reports false if calls of the given total size, of which w is the
+// first, expire before that. They get the same grace as the calls in the queue.
 func (b *batcher[C, R]) awaitRoom(ctx context.Context, w *waiter[C, R], bytes int, dequeued <-chan struct{}) bool {
 	var timeout <-chan time.Time
 	if !w.until.IsZero() {
-		timeout = time.After(time.Until(w.until))
+		left := time.Until(w.until)
+		if left <= 0 && !b.timedOutNow(w) {
+			left = expiryInterval
+		}
+		timeout = time.After(left)
 	}
 	select {
 	case <-dequeued:
 		return true
 	case <-ctx.Done():
 	case <-timeout:
+		if !b.timedOutNow(w) {
+			return true // the caller checks the queue, and waits again
+		}
 	}
 	weight := int64(max(bytes, minOverdueBytes))
 	others := b.overdueBytes.Add(weight) - weight

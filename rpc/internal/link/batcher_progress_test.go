@@ -117,6 +117,26 @@ func TestLatenessExtendsAttempts(t *testing.T) {
 	}
 }
 
+// The sender of a program that runs late may not have emptied the queue yet, although the peer is ready.
+func TestLatenessExtendsTheWaitForRoom(t *testing.T) {
+	const timeout, latest = time.Second, 5 * time.Second
+	for grace, want := range map[time.Duration]time.Duration{0: timeout, time.Second: timeout + time.Second, time.Minute: latest} {
+		raced.Bubble(t, func(t *testing.T) {
+			g := newBatching()
+			defer g.Close()
+			g.liveness.lateness = lateBy{grace: grace}
+			g.start(t.Context(), 1, 1)
+			<-g.streams // which does not read
+			g.start(t.Context(), wire.MaxQueuedBytes>>20, 1<<20)
+			began := time.Now()
+			_, err := g.CallUntil(t.Context(), began.Add(timeout), began.Add(latest), new(wire.OpCall), 1<<20)
+			if took := time.Since(began); !errors.Is(err, wire.ErrNotSent) || (took-want).Abs() > expiryInterval {
+				t.Errorf("with a grace of %v: got %v after %v, want a timeout after %v", grace, err, took, want)
+			}
+		})
+	}
+}
+
 // Five calls have a message each. One is never answered, and the others are answered one at a time.
 func TestOnlyRepliesToEarlierCallsExtendAnAttempt(t *testing.T) {
 	const timeout, interval, calls = 2 * time.Second, 800 * time.Millisecond, 5

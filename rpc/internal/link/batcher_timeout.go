@@ -89,6 +89,10 @@ func (w *waiter[C, R]) timedOut(now time.Time, grace time.Duration) bool {
 	return !now.Before(w.until.Add(grace)) || !now.Before(w.latest)
 }
 
+func (b *batcher[C, R]) timedOutNow(w *waiter[C, R]) bool {
+	return w.timedOut(time.Now(), b.liveness.lateness.Grace(b.addr))
+}
+
 // expires reports whether expireCalls must watch the call.
 func (w *waiter[C, R]) expires() bool { return w.started != nil || !w.until.IsZero() }
 
