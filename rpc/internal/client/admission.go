@@ -176,7 +176,7 @@ func (a *attempts) tooLateToWrite(s *server) bool {
 		return false
 	}
 	grace := crowdLateness{a.c.lateness}.Grace("")
-	if attemptsInFlight.Load() <= maxInFlight { // the servers must stay busy, so the write need not have time for the worst case
+	if attemptsInFlight.Load() <= maxInFlight { // to require time for the worst case would leave the servers idle
 		return load.TooLateInBurst(a.patience(), grace)
 	}
 	return s.admission.TooLateToWrite(a.patience(), grace)

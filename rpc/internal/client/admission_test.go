@@ -124,3 +124,26 @@ func TestLateCrowdRefusesWritesThatWouldTimeOut(t *testing.T) {
 		})
 	}
 }
+
+// Under lasting overload, only the writes that keep the servers busy go without time for the worst case.
+func TestLateCrowdKeepsServersBusy(t *testing.T) {
+	for inFlight, refused := range map[int64]bool{maxInFlight: false, maxInFlight + 1: true} {
+		raced.Bubble(t, func(t *testing.T) {
+			attemptsInFlight.Add(inFlight)
+			defer attemptsInFlight.Add(-inFlight)
+			operationsInTurn.Add(2 * maxInFlight)
+			defer operationsInTurn.Add(-2 * maxInFlight)
+			const cost = maxInFlight * load.Program
+			s := &server{admission: newAdmission()}
+			for range 20 { // they form a queue that outlasts the timeout
+				go func() { _, _ = s.admission.Await(t.Context(), cost, cost, load.Patience{}) }() // fails when the test ends
+			}
+			time.Sleep(3 * time.Second)
+			now := time.Now()
+			a := attempts{c: &Client{lateness: runsLate{}, cfg: ClientConfig{Timeout: time.Minute}}, op: node.Op{Kind: node.OpPut}, start: now.Add(-time.Second), deadline: now.Add(time.Second)}
+			if got := a.tooLateToWrite(s); got != refused {
+				t.Errorf("with %d attempts in flight: got %v, want %v", inFlight, got, refused)
+			}
+		})
+	}
+}

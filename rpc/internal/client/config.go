@@ -21,7 +21,7 @@ type ClientConfig struct {
 	Timeout time.Duration
 	// AttemptTimeout limits one attempt of an operation that can be retried, so that a hung server does not use up
 	// Timeout. An attempt continues, within Timeout, while its data is crossing a slow link, while a write waits
-	// behind a backlog that is moving, or while this program has hundreds of operations in flight and is short of CPU.
+	// behind a backlog that is moving, or while this program has hundreds of operations in progress and is short of CPU.
 	AttemptTimeout time.Duration
 
 	// WaitClosed is how long an operation waits for a key that has lost quorum to become available again. This wait
