@@ -35,14 +35,22 @@ func (t *treeState) postpones(leaf *hashtree.Block) bool {
 	return true
 }
 
-// postponedSplits is the state with which maintainTree catches up after an overload.
-type postponedSplits struct {
-	leaves []hashtree.Site  // that were crowded when the overload ended
+// splitBacklog is the state with which maintainTree catches up with the splits that were postponed or dropped.
+type splitBacklog struct {
+	leaves []hashtree.Site  // that were crowded at the latest search
 	next   <-chan time.Time // nil if no step is scheduled
 }
 
+// addOverflowed finds all crowded leaves if a request for a recount was dropped. Only a write repeats such a request,
+// and the leaf may never be written again.
+func (s *splitBacklog) addOverflowed(t *treeState) {
+	if dropped := t.overflowed.Swap(false); dropped {
+		s.leaves = t.root.CrowdedLeaves(hashtree.Site{}, nil)
+	}
+}
+
 // due returns a channel that signals the next step. It is nil if there is nothing to do.
-func (s *postponedSplits) due(t *treeState) <-chan time.Time {
+func (s *splitBacklog) due(t *treeState) <-chan time.Time {
 	switch {
 	case s.next != nil:
 	case len(s.leaves) > 0:
@@ -55,7 +63,7 @@ func (s *postponedSplits) due(t *treeState) <-chan time.Time {
 
 // step splits one leaf, or checks whether the overload has ended. Splitting all leaves can take minutes, for which
 // salvages and checkpoints must not wait.
-func (s *postponedSplits) step(ctx context.Context, p *Pebble) error {
+func (s *splitBacklog) step(ctx context.Context, p *Pebble) error {
 	s.next = nil
 	if len(s.leaves) > 0 {
 		at := s.leaves[0]
