@@ -56,7 +56,7 @@ func TestTablesAreWrittenInLargeParts(t *testing.T) {
 	} {
 		for _, fault := range []error{nil, errors.New("the disk has failed")} {
 			disk := new(recordingFile)
-			table, err := NewPaceFS(recordingFS{file: disk}, 1<<20, func() bool { return false }, nil).Create("1.sst", FlushCategory)
+			table, err := NewPaceFS(recordingFS{file: disk}, 1<<20, Load{Busy: func() bool { return false }}).Create("1.sst", FlushCategory)
 			var want []byte
 			for i := 0; i < blocks && err == nil; i++ {
 				block := bytes.Repeat([]byte{byte(i)}, blockBytes)
