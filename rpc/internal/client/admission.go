@@ -117,8 +117,7 @@ func (a *attempts) attemptInTurn(ctx context.Context, now time.Time) (s *server,
 	}
 	if a.tooLateToWrite(s) {
 		ticket.Cancel()
-		// Without a delay, a crowd that loops would spend all its CPU time on refusals, and would stay late.
-		_ = a.c.pause(ctx, time.Until(a.start.Add(a.deadline.Sub(a.start)/2))) // the write is refused in any case
+		a.delayRefusal(ctx)
 		return s, entry, node.Result{}, wire.ErrOverloaded
 	}
 	programValues.begin(&s.values, a.bytesTo(s))
@@ -180,6 +179,31 @@ func (a *attempts) tooLateToWrite(s *server) bool {
 		return load.TooLateInBurst(a.patience(), grace)
 	}
 	return s.admission.TooLateToWrite(a.patience(), grace)
+}
+
+// refusing has an element for each of this program's operations that is about to return from delayRefusal.
+var refusing = make(chan struct{}, 64)
+
+// delayRefusal waits for half of the operation's timeout. A crowd that loops would otherwise spend all its CPU time on
+// refusals, and would stay late.
+//
+// Writes that were refused together return together, so thousands would become runnable again and again, and the
+// responses to the admitted ones would wait behind them. Only a few therefore return in each pass of Go's run queue,
+// unless they have reached their deadline.
+func (a *attempts) delayRefusal(ctx context.Context) {
+	if err := a.c.pause(ctx, time.Until(a.start.Add(a.deadline.Sub(a.start)/2))); err != nil {
+		return
+	}
+	expired := time.NewTimer(time.Until(a.deadline))
+	defer expired.Stop()
+	select {
+	case refusing <- struct{}{}:
+		runtime.Gosched()
+		<-refusing
+	case <-expired.C:
+	case <-ctx.Done():
+	case <-a.c.ctx.Done():
+	}
 }
 
 // retriesRefusal reports whether an operation has enough time for another attempt at an overloaded server.

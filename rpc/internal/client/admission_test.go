@@ -5,6 +5,7 @@ import (
 	"errors"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -146,4 +147,83 @@ func TestLateCrowdKeepsServersBusy(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The refusal of a late write waits while many others are returning, but no longer than its caller.
+func TestRefusalsOfALateCrowdTakeTurns(t *testing.T) {
+	const left, during = 400 * time.Millisecond, 300 * time.Millisecond
+	defer func(usual chan struct{}) { refusing = usual }(refusing)
+	for name, test := range map[string]struct {
+		others int // refusals that are returning
+		event  func(c *Client, cancel context.CancelFunc)
+		want   time.Duration
+	}{
+		"no other refusal":    {},
+		"the other returns":   {1, func(*Client, context.CancelFunc) { <-refusing }, during},
+		"the other stays":     {others: 1, want: left},
+		"the caller gives up": {1, func(_ *Client, cancel context.CancelFunc) { cancel() }, during},
+		"the client closes":   {1, func(c *Client, _ context.CancelFunc) { c.Close() }, during},
+	} {
+		raced.Bubble(t, func(t *testing.T) {
+			refusing = make(chan struct{}, 1) // time passes in a bubble only while goroutines wait for its own channels
+			for range test.others {
+				refusing <- struct{}{}
+			}
+			operationsInTurn.Add(maxInFlight)
+			defer operationsInTurn.Add(-maxInFlight)
+			c, err := NewClient(DefaultClientConfig("127.0.0.1:1"))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer c.Close()
+			c.lateness = runsLate{}
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			if test.event != nil {
+				time.AfterFunc(during, func() { test.event(c, cancel) })
+			}
+			now := time.Now()
+			a := attempts{c: c, op: node.Op{Kind: node.OpPut}, start: now.Add(-time.Second), deadline: now.Add(left)}
+			_, _, _, err = a.attemptInTurn(ctx, now)
+			if took := time.Since(now); !errors.Is(err, wire.ErrOverloaded) || took != test.want {
+				t.Errorf("%s: got %v after %v, want a refusal after %v", name, err, took, test.want)
+			}
+			if len(refusing) > test.others {
+				t.Errorf("%s: the refusal has kept its turn", name)
+			}
+		})
+	}
+}
+
+// A goroutine that waits for a response runs many times while a crowd is being refused.
+func TestRefusalsLetOthersRun(t *testing.T) {
+	const crowd, turns = 1000, 4
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	defer func(usual chan struct{}) { refusing = usual }(refusing)
+	raced.Bubble(t, func(t *testing.T) {
+		refusing = make(chan struct{}, turns)
+		for range turns {
+			refusing <- struct{}{}
+		}
+		var waiting atomic.Int64
+		waiting.Store(crowd)
+		for range crowd {
+			go func() {
+				a := attempts{c: &Client{ctx: t.Context()}, start: time.Now().Add(-time.Hour), deadline: time.Now().Add(time.Minute)}
+				a.delayRefusal(t.Context())
+				waiting.Add(-1)
+			}()
+		}
+		synctest.Wait()
+		for range turns {
+			<-refusing
+		}
+		runs := 0
+		for ; waiting.Load() > 0; runs++ {
+			runtime.Gosched()
+		}
+		if runs < crowd/turns/2 {
+			t.Errorf("another goroutine ran %d times during %d refusals, want about %d", runs, crowd, crowd/turns)
+		}
+	})
 }
