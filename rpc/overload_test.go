@@ -220,6 +220,44 @@ func TestBurstThatFitsItsDeadlineIsServed(t *testing.T) {
 	}
 }
 
+// More RPCs in flight make larger batches, so a server admits more of those whose deadlines allow the queueing.
+func TestRPCsWithLongDeadlinesQueueLonger(t *testing.T) {
+	meanLatency := func(deadline time.Duration) (mean time.Duration) {
+		bubble(t, func(t *testing.T) {
+			capacity := &doortest.Limited{PerOp: 2 * time.Millisecond}
+			warm := time.Now().Add(time.Second)
+			var sum, count atomic.Int64
+			s := serve(t, placedStub{&stub{do: func(context.Context, node.Op) (node.Result, error) {
+				took := capacity.Enqueue(1)
+				if time.Now().After(warm) {
+					sum.Add(int64(took))
+					count.Add(1)
+				}
+				time.Sleep(took)
+				return node.Result{}, nil
+			}}}, rpc.ServerOptions{})
+			put := putter(t, s.addr, true)
+			var workers sync.WaitGroup
+			for i := range 200 {
+				workers.Go(func() {
+					for range 5 {
+						if err := put(within(t, deadline), key(i)); err != nil {
+							t.Error(err)
+						}
+					}
+				})
+			}
+			workers.Wait()
+			mean = time.Duration(sum.Load() / count.Load())
+		})
+		return mean
+	}
+	const between = 150 * time.Millisecond
+	if short, long := meanLatency(2*time.Second), meanLatency(5*time.Second); short > between || long < between {
+		t.Errorf("admitted RPCs took %v with a deadline of 2 s, and %v with one of 5 s", short, long)
+	}
+}
+
 // putter returns a function that writes through a new plain gRPC connection, or through a new Go client.
 func putter(t *testing.T, addr string, plain bool) func(ctx context.Context, key []byte) error {
 	t.Helper()

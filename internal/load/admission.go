@@ -101,6 +101,13 @@ func (a *Admission) NewClient(tolerance time.Duration) Client {
 	return Client{admission: a, tolerance: tolerance, express: Write}
 }
 
+// SetTolerance replaces the tolerance of a client whose requests each have their own timeout.
+func (c *Client) SetTolerance(tolerance time.Duration) {
+	c.admission.mu.Lock()
+	defer c.admission.mu.Unlock()
+	c.tolerance = tolerance
+}
+
 // Ticket is the room of admitted work. The zero Ticket has none.
 //
 // Work uses the main lane while that has room. Otherwise, a client whose last work was quick may use the express lane

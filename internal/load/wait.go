@@ -43,6 +43,15 @@ func Tolerance(timeout time.Duration) time.Duration {
 	return min(max(timeout/20, minTolerance), maxTolerance)
 }
 
+// RPCTolerance is the Tolerance of a unary RPC. It has only two values, because the time that is left varies from call
+// to call, and each lower tolerance resets the limit.
+func RPCTolerance(timeout time.Duration) time.Duration {
+	if Tolerance(timeout) == maxTolerance {
+		return maxTolerance
+	}
+	return Tolerance(UsualTimeout)
+}
+
 const minTolerance, maxTolerance = 40 * time.Millisecond, 200 * time.Millisecond
 
 // Patience says how long a request may wait for admission. The zero Patience waits without a limit.

@@ -46,11 +46,12 @@ func (s *Server) executeUnary(ctx context.Context, op node.Op, direct bool) (nod
 
 // awaitTurn waits until a unary RPC is admitted.
 func (s *Server) awaitTurn(ctx context.Context, cost load.Cost) (load.Ticket, error) {
-	client := ctx.Value(callerKey{}).(*caller).admission.Lane(cost)
+	left, client := s.timeout(ctx, 0), &callerOf(ctx).admission
+	client.SetTolerance(load.RPCTolerance(left))
+	client = client.Lane(cost)
 	if ticket, ok := client.TryAcquire(cost); ok {
 		return ticket, nil
 	}
-	left := s.timeout(ctx, 0)
 	if s.refusesRPC(client, left) {
 		s.admission.NoteRefused(1)
 		return load.Ticket{}, wire.ErrOverloaded
