@@ -1,6 +1,7 @@
 package rpc_test
 
 import (
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -80,19 +81,21 @@ func TestScanReadsWhatListingsDoNotProve(t *testing.T) {
 	}
 }
 
-// However many listings arrive, a server reads 16 pages at a time, and the others wait.
+// However many listings arrive, a server reads 16 pages at a time, and the others wait. With two processors, it starts
+// only four until those prove to be slow.
 func TestListingsWaitTheirTurn(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
 	bubble(t, func(t *testing.T) {
 		var started atomic.Int64
 		s := serve(t, &stub{list: func(ring.Arc, node.Cursor, int) ([]node.Entry, error) {
 			started.Add(1)
-			time.Sleep(100 * time.Millisecond)
+			time.Sleep(450 * time.Millisecond)
 			return nil, nil
 		}}, rpc.ServerOptions{})
 		peers := newPeers(t)
 		var callers sync.WaitGroup
 		defer callers.Wait()
-		for range 40 {
+		for range 24 {
 			callers.Go(func() {
 				if _, err := peers.List(t.Context(), ring.Ref{Addr: s.addr}, ring.FullArc(), node.Cursor{}, 1); err != nil {
 					t.Error(err)
@@ -100,8 +103,10 @@ func TestListingsWaitTheirTurn(t *testing.T) {
 			})
 		}
 		time.Sleep(99 * time.Millisecond)
-		if got := started.Load(); got != 16 {
-			t.Errorf("%d listings have started, want 16", got)
+		first := started.Load()
+		time.Sleep(350 * time.Millisecond)
+		if all := started.Load(); first != 4 || all != 16 {
+			t.Errorf("%d listings started at once and %d in all, want 4 and 16", first, all)
 		}
 	})
 }
