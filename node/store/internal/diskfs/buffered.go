@@ -12,19 +12,36 @@ import (
 // calls for those would take a third of a compaction's CPU time.
 const tableBuffer = 128 << 10
 
+// blockPart is how much of a large block goes to the disk at a time. Pebble starts the writeback only between blocks, and
+// a large value is one block. A sync of the log would wait behind all of it, once for each table that is being written.
+const blockPart = 512 << 10
+
 // bufferedFile is a table that is being written. Pebble only appends to it, and syncs it before anything reads it.
 type bufferedFile struct {
 	vfs.File
 	buffer *bufio.Writer
+	size   int64 // including the buffer
 	close  func() error
 }
 
 func newBufferedFile(file vfs.File) *bufferedFile {
-	return &bufferedFile{file, bufio.NewWriterSize(file, tableBuffer), sync.OnceValue(file.Close)}
+	return &bufferedFile{File: file, buffer: bufio.NewWriterSize(file, tableBuffer), close: sync.OnceValue(file.Close)}
 }
 
 // Write implements vfs.File.
-func (f *bufferedFile) Write(p []byte) (int, error) { return f.buffer.Write(p) }
+func (f *bufferedFile) Write(p []byte) (done int, err error) {
+	for {
+		n, err := f.buffer.Write(p[done:min(done+blockPart, len(p))])
+		done, f.size = done+n, f.size+int64(n)
+		if err != nil || done == len(p) {
+			return done, err
+		}
+		// SyncTo waits for the previous part. It stops before the last page, which the next write would dirty again.
+		if _, err := f.SyncTo(f.size / tableBuffer * tableBuffer); err != nil {
+			return done, err
+		}
+	}
+}
 
 // flush closes the file if it fails. Pebble does not after a failed sync, so a full disk would never get the space back.
 func (f *bufferedFile) flush() error {

@@ -21,6 +21,7 @@ type recordingFile struct {
 	vfs.File
 	fault           error
 	writes, closes  int
+	started, most   int // the bytes whose writeback has started, and the most that one call has started
 	received, ended []byte
 }
 
@@ -37,8 +38,13 @@ func (f *recordingFile) Sync() error {
 	return nil
 }
 
-func (f *recordingFile) SyncData() error            { return f.Sync() }
-func (f *recordingFile) SyncTo(int64) (bool, error) { return false, f.Sync() }
+func (f *recordingFile) SyncData() error { return f.Sync() }
+
+func (f *recordingFile) SyncTo(length int64) (bool, error) {
+	end := min(int(length), len(f.received))
+	f.started, f.most = end, max(f.most, end-f.started)
+	return false, f.Sync()
+}
 
 func (f *recordingFile) Close() error {
 	f.closes++
@@ -77,5 +83,30 @@ func TestTablesAreWrittenInLargeParts(t *testing.T) {
 				t.Errorf("%s: the disk had %d of %d bytes, from %d writes", name, len(disk.ended), len(want), disk.writes)
 			}
 		}
+	}
+}
+
+// A sync of the log waits behind all that has been passed to the disk.
+func TestLargeBlockGoesToTheDiskInParts(t *testing.T) {
+	disk := new(recordingFile)
+	table := newBufferedFile(disk)
+	want := make([]byte, 16<<20+1)
+	for i := range want {
+		want[i] = byte(i % 251)
+	}
+	for _, block := range [][]byte{want[:4000], nil, want[4000:]} {
+		if n, err := table.Write(block); n != len(block) || err != nil {
+			t.Fatalf("wrote %d of %d bytes: %v", n, len(block), err)
+		}
+	}
+	if _, err := table.SyncTo(int64(len(want))); err != nil {
+		t.Fatal(err)
+	}
+	if !bytes.Equal(disk.ended, want) || disk.most > 1<<20 {
+		t.Errorf("the disk has %d of %d bytes, and got up to %d at once", len(disk.ended), len(want), disk.most)
+	}
+	disk.fault = errors.New("the disk has failed")
+	if n, err := table.Write(want); n == len(want) || !errors.Is(err, disk.fault) {
+		t.Errorf("wrote %d bytes to a failed disk: %v", n, err)
 	}
 }
