@@ -37,6 +37,7 @@ type copyingStore struct {
 	reads     atomic.Int64 // of big values
 	full      atomic.Bool  // Apply rejects everything but journals
 	estimates atomic.Bool  // the store implements readahead.Store
+	cold      atomic.Bool  // Prefetch reports that reads wait for the disk
 	neighbor  atomic.Int64 // the least size that it estimates
 
 	mu     sync.Mutex
@@ -64,6 +65,10 @@ func (s *copyingStore) Apply(records []node.Record) ([]node.Version, error) {
 	defer s.pending.Add(int64(-len(records)))
 	time.Sleep(time.Duration(s.latency.Load()))
 	return s.Store.Apply(records)
+}
+
+func (s *copyingStore) Prefetch(keys []node.Cursor) bool {
+	return !s.cold.Load() && s.Store.Prefetch(keys)
 }
 
 func (s *copyingStore) ReadAhead() readahead.Store {
@@ -561,4 +566,46 @@ func TestGetsOfHugeValuesShareABudget(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A server starts a task for each batch that may wait for the disk. A small get in such a batch must not wait with the
+// huge ones, and a get that is abandoned while it waits must not load its value.
+func TestBatchedGetsOfHugeValuesShareABudget(t *testing.T) {
+	const latency = 50 * time.Millisecond
+	inBigValueRing(t, func(r *bigValueRing) {
+		server, store := r.procs[1], r.stores[1]
+		keys, small := r.fill(r.procs[0], 2*budgetValues, 1), []byte("small")
+		r.do(server, node.Op{Kind: node.OpPut, Key: small, Value: small, Level: node.LevelAll})
+		r.hearAll()
+		store.estimates.Store(true)
+		store.cold.Store(true)
+		store.readLatency.Store(int64(latency))
+		before := store.reads.Load()
+		var gets sync.WaitGroup
+		for _, key := range keys {
+			gets.Go(func() {
+				if a := server.DoBatch(r.t.Context(), getAll([][]byte{key}))[0]; len(a.Result.Value) != bigValueBytes {
+					r.t.Errorf("get %s: %d bytes (%v)", key, len(a.Result.Value), a.Err)
+				}
+			})
+		}
+		time.Sleep(latency / 10)
+		impatient, cancel := context.WithTimeout(r.t.Context(), latency/2)
+		defer cancel()
+		answers := make(chan error, 2)
+		server.DoEach(impatient, getAll([][]byte{keys[0], small}), func(i int, got node.Result, err error) {
+			if i == 0 && errors.Is(err, context.DeadlineExceeded) || i == 1 && bytes.Equal(got.Value, small) {
+				answers <- nil
+				return
+			}
+			answers <- fmt.Errorf("get %d of the mixed batch: %d bytes (%w)", i, len(got.Value), err)
+		})
+		if err := errors.Join(<-answers, <-answers); err != nil {
+			r.t.Error(err)
+		}
+		if loading := store.reads.Load() - before; loading == 0 || loading > budgetValues {
+			r.t.Errorf("%d values are being loaded, want 1 to %d", loading, budgetValues)
+		}
+		gets.Wait()
+	})
 }

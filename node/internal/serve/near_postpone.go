@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"cmp"
 	"math"
 
 	"github.com/chordkv/chord/node/kv"
@@ -8,7 +9,8 @@ import (
 
 // This file repeats the near reads whose local values did not fit in largeReads. They wait for memory here instead of
 // going to their owners. There they would need as much memory, and their values would cross the network and delay the
-// small operations on the same stream. A server would then get slower just when it has the most reads.
+// small operations on the same stream. A server would then get slower just when it has the most reads. Reads of values
+// that may be huge also wait here before they first load them.
 
 const (
 	// maxRepeatedBytes bounds the values of the postponed reads that share their messages, unless there is only one.
@@ -74,4 +76,40 @@ func (b *nearBatch) repeatWithMemory(indexes []int, bytes int) {
 	if held {
 		s.Runtime.Go(repeat)
 	}
+}
+
+// splitHuge moves the reads of values that may be huge to a new batch, so that the others do not wait with them. It
+// returns that batch, or nil, and the bytes to pass to runHuge.
+func (b *nearBatch) splitHuge() (huge *nearBatch, bytes int) {
+	var indexes []int
+	others := b.reads[:0]
+	for _, r := range b.reads {
+		if n := b.server.loadBytes(r.place, b.ops[r.index].Key); n > 0 {
+			indexes, bytes = append(indexes, r.index), max(bytes, n) // a batch loads one value at a time
+		} else {
+			others = append(others, r)
+		}
+	}
+	if len(indexes) == 0 {
+		return nil, 0
+	}
+	clear(b.reads[len(others):]) // as nearReads requires
+	huge = b.server.newNearBatch(b.ctx, b.ops, indexes, b.answer)
+	huge.fallBack = b.fallBack
+	b.reads, b.budget = others, b.budget-huge.budget
+	return huge, bytes
+}
+
+// runHuge is run after a wait for values.reading. Without that wait, the loads of a burst would all share the CPUs and
+// the memory, and every small operation would wait for a time slice of each.
+func (b *nearBatch) runHuge(bytes int) {
+	s := b.server
+	if err := s.awaitValues(b.ctx, &s.values.reading, bytes); err != nil {
+		for _, r := range b.reads {
+			b.answer(r.index, kv.Result{}, cmp.Or(b.ctx.Err(), err))
+		}
+		return
+	}
+	defer s.releaseValues(&s.values.reading, bytes)
+	b.run()
 }

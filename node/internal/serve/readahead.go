@@ -15,10 +15,14 @@ func (s *Server) readAhead(jobs []*job) {
 
 // runUncached is run for a batch that may have to wait for the disk.
 func (b *nearBatch) runUncached() {
+	huge, bytes := b.splitHuge()
 	b.server.replica.ReadAhead(readahead.Records, len(b.reads), func(n int) (ring.ID, []byte) {
 		return b.reads[n].place, b.ops[b.reads[n].index].Key
 	})
 	b.run()
+	if huge != nil {
+		huge.runHuge(bytes)
+	}
 }
 
 // ReadAhead lets the Runner announce n keys that it will probably get. A key may be nil.

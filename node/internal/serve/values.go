@@ -27,8 +27,8 @@ import (
 //   - The gathered reads of turns wait for a third budget, and so do the rollbacks that fetch dropped values. Those that
 //     hold it wait only for replicas.
 //   - While that memory is scarce, every read of a turn that may be large is first charged as one of the largest
-//     values to a fourth budget. Otherwise a slow disk would let any number of turns read at once. Single gets
-//     of values that may be huge share that budget, because each of them has its own task.
+//     values to a fourth budget. Otherwise a slow disk would let any number of turns read at once. Gets of
+//     values that may be huge share that budget, because each single get and each batch has its own task.
 //   - The Runner has its own budget for the values that it gets, until it calls view.Forget.
 //   - The records that result from such writes stay in memory until the slowest replica has responded. A replica with
 //     too large a backlog of them is skipped like a suspected one.
@@ -129,14 +129,22 @@ const hugeValue = 1 << 20
 // beginLoad waits until a get may read its key from the local store. Unless there is an error, the caller must release
 // the returned bytes from values.reading.
 func (s *Server) beginLoad(ctx context.Context, place ring.ID, key []byte) (bytes int, err error) {
-	if bytes, _ = s.sizeBound(place, key); bytes < hugeValue {
+	if bytes = s.loadBytes(place, key); bytes == 0 {
 		return 0, nil
 	}
-	bytes = min(bytes, s.replica.ValueBudget()/4)
 	if err := s.awaitValues(ctx, &s.values.reading, bytes); err != nil {
 		return 0, err
 	}
 	return bytes, nil
+}
+
+// loadBytes returns what a get must take from values.reading, which is 0 unless its value may be huge.
+func (s *Server) loadBytes(place ring.ID, key []byte) int {
+	bytes, _ := s.sizeBound(place, key)
+	if bytes < hugeValue {
+		return 0
+	}
+	return min(bytes, s.replica.ValueBudget()/4)
 }
 
 // tryHold charges a needed value, and reports false if it does not fit now.
