@@ -184,12 +184,21 @@ func (c *Client) tryAcquire(least, most Cost, now time.Duration) (t Ticket, ok b
 	if c.waiting+c.tickets == 0 && !c.backlog && now-c.active >= thinkTime {
 		c.express = max(c.express, lightWork)
 	}
-	if room := c.expressRoom(); least <= room && c.waiting == 0 {
-		t = Ticket{client: c, began: now, express: true}
-		t.resize(min(most, room), 1)
-		return t, true
+	if c.waiting > 0 {
+		return Ticket{}, false
 	}
-	return Ticket{}, false
+	return c.tryExpress(least, most, now)
+}
+
+// tryExpress returns a ticket of the express lane, if that has room for the client.
+func (c *Client) tryExpress(least, most Cost, now time.Duration) (t Ticket, ok bool) {
+	room := c.expressRoom()
+	if room < least {
+		return Ticket{}, false
+	}
+	t = Ticket{client: c, began: now, express: true}
+	t.resize(min(most, room), 1)
+	return t, true
 }
 
 // grant returns a ticket of the main lane.

@@ -261,6 +261,44 @@ func TestLightClientPassesAThousandHeavyOnes(t *testing.T) {
 	})
 }
 
+// Stuck work can hold the main lane for a whole lease, which is longer than the timeout of memcached.
+func TestLightClientsTakeTurnsInTheExpressLane(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
+		const clients, latency = 100, 60 * time.Millisecond // too slow to widen the lane
+		var a Admission
+		stuck := a.NewClient(redisTolerance)
+		for range minTickets {
+			stuck.TryAcquire(maxCost)
+		}
+		heavy := a.NewClient(redisTolerance)
+		_, waiting := heavy.enqueue(100*Write, 100*Write)
+		time.Sleep(thinkTime)
+		var running atomic.Int64
+		var all sync.WaitGroup
+		for range clients {
+			all.Go(func() {
+				c := a.NewClient(redisTolerance)
+				ticket, err := c.Await(t.Context(), Write, Write, Until(time.Now().Add(lease/2)))
+				if err != nil {
+					t.Error(err)
+					return
+				}
+				if n := running.Add(1); Cost(n)*Write > maxResting/64 {
+					t.Errorf("%d writes are in the express lane", n)
+				}
+				time.Sleep(latency)
+				running.Add(-1)
+				ticket.Release()
+			})
+		}
+		all.Wait()
+		if len(waiting.admitted) > 0 {
+			t.Error("a large request has taken the express lane")
+		}
+		time.Sleep(2 * lease) // admits it, which ends the queue's timer
+	})
+}
+
 func TestPausingClientsStarveNobody(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		var a Admission

@@ -46,7 +46,7 @@ type queue struct {
 
 type waiter struct {
 	client        *Client
-	room          Cost
+	least, room   Cost
 	followUp      Cost // see Client.followUp
 	rank, arrival int64
 	since         time.Duration
@@ -121,7 +121,7 @@ func (c *Client) enqueue(least, most Cost) (Ticket, *waiter) {
 	}
 	share, front := a.share(), q.rank-int64(headStart)
 	w := &waiter{
-		client: c, room: max(least, min(most, share)), since: now, admitted: make(chan Ticket, 1),
+		client: c, least: least, room: max(least, min(most, share)), since: now, admitted: make(chan Ticket, 1),
 		rank: max(c.served, front), arrival: q.arrivals,
 	}
 	switch {
@@ -159,17 +159,23 @@ func (w *waiter) leave(err error) (Ticket, error) {
 	return Ticket{}, err
 }
 
-// admitWaiters admits requests while there is room.
+// admitWaiters admits requests while there is room. The first in the queue may also take the express lane, which may
+// have been full for only a moment, whereas the main lane can stay full for a whole lease.
 func (a *Admission) admitWaiters(now time.Duration) {
 	q := &a.queue
-	for len(q.waiters) > 0 && a.hasRoom() {
-		w := heap.Pop(&q.waiters).(*waiter)
+	for len(q.waiters) > 0 {
+		w := q.waiters[0]
+		t, ok := w.ticket(now)
+		if !ok {
+			break
+		}
+		heap.Pop(&q.waiters)
 		q.rank, a.limiter.round.full = max(q.rank, w.rank), true
 		q.count(w, -1, now)
-		a.usage[a.period&1].dequeued += min(w.room, maxCost)
+		a.usage[a.period&1].dequeued += min(t.room, maxCost)
 		a.record().waited(w.since, now)
 		w.client.followUp = w.followUp
-		w.admitted <- w.client.grant(w.room, now)
+		w.admitted <- t
 	}
 	if q.standing && len(q.waiters) == 0 && a.used().main <= a.limiter.limit/2 {
 		q.standing = false
@@ -178,6 +184,18 @@ func (a *Admission) admitWaiters(now time.Duration) {
 		q.timed = true
 		time.AfterFunc(lease-now%lease, a.endLeases)
 	}
+}
+
+// ticket takes room for a waiter, if a lane has some.
+func (w *waiter) ticket(now time.Duration) (t Ticket, ok bool) {
+	c := w.client
+	switch {
+	case c.admission.hasRoom():
+		return c.grant(w.room, now), true
+	case c.waiting == 1:
+		return c.tryExpress(w.least, w.room, now)
+	}
+	return Ticket{}, false
 }
 
 // endLeases admits requests although no work has ended.
