@@ -299,6 +299,38 @@ func TestLightClientsTakeTurnsInTheExpressLane(t *testing.T) {
 	})
 }
 
+// A pipeline that gets only the express lane's room keeps the rest of its turn, and does not wait for the end of a lease
+// if the waiter before it leaves.
+func TestWaiterMovesToTheExpressLane(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
+		var a Admission
+		fill(&a)
+		time.Sleep(thinkTime)
+		var express []Ticket
+		for ok := true; ok; {
+			c, ticket := a.NewClient(redisTolerance), Ticket{}
+			ticket, ok = c.TryAcquire(Write)
+			express = append(express, ticket)
+		}
+		large, pipeline := a.NewClient(redisTolerance), a.NewClient(redisTolerance)
+		_, first := large.enqueue(100*Write, 100*Write)
+		_, second := pipeline.enqueue(Write, 100*Write)
+		express[0].Cancel()
+		if _, err := first.leave(context.Canceled); err == nil {
+			t.Error("the large request has been admitted")
+		}
+		select {
+		case ticket := <-second.admitted:
+			if ticket.Room() > lightWork || pipeline.served != int64(ticket.Room()) {
+				t.Errorf("the pipeline got the room %d, and was charged %d", ticket.Room(), pipeline.served)
+			}
+		default:
+			t.Error("the pipeline still waits")
+		}
+		time.Sleep(2 * lease) // ends the queue's timer
+	})
+}
+
 func TestPausingClientsStarveNobody(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		var a Admission

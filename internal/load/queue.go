@@ -156,11 +156,13 @@ func (w *waiter) leave(err error) (Ticket, error) {
 	if err == ErrOverloaded {
 		a.NoteRefused(1)
 	}
+	a.admitWaiters(now) // the next waiter may fit in the express lane
 	return Ticket{}, err
 }
 
 // admitWaiters admits requests while there is room. The first in the queue may also take the express lane, which may
-// have been full for only a moment, whereas the main lane can stay full for a whole lease.
+// have been full for only a moment, whereas the main lane can stay full for a whole lease. That waiter is usually a light
+// client if there is one. If it may not use the lane, those behind it keep waiting.
 func (a *Admission) admitWaiters(now time.Duration) {
 	q := &a.queue
 	for len(q.waiters) > 0 {
@@ -170,6 +172,7 @@ func (a *Admission) admitWaiters(now time.Duration) {
 			break
 		}
 		heap.Pop(&q.waiters)
+		w.client.served -= int64(min(w.room, maxCost) - min(t.room, maxCost)) // the express lane may have less room
 		q.rank, a.limiter.round.full = max(q.rank, w.rank), true
 		q.count(w, -1, now)
 		a.usage[a.period&1].dequeued += min(t.room, maxCost)
