@@ -16,6 +16,9 @@ const tableBuffer = 128 << 10
 // a large value is one block. A sync of the log would wait behind all of it, once for each table that is being written.
 const blockPart = 512 << 10
 
+// syncedBlockPart replaces blockPart where each part costs a full sync, which is the case on all file systems but ext.
+const syncedBlockPart = 4 << 20
+
 // bufferedFile is a table that is being written. Pebble only appends to it, and syncs it before anything reads it.
 type bufferedFile struct {
 	vfs.File
@@ -30,15 +33,19 @@ func newBufferedFile(file vfs.File) *bufferedFile {
 
 // Write implements vfs.File.
 func (f *bufferedFile) Write(p []byte) (done int, err error) {
-	for {
-		n, err := f.buffer.Write(p[done:min(done+blockPart, len(p))])
+	for part := blockPart; ; {
+		n, err := f.buffer.Write(p[done:min(done+part, len(p))])
 		done, f.size = done+n, f.size+int64(n)
 		if err != nil || done == len(p) {
 			return done, err
 		}
 		// SyncTo waits for the previous part. It stops before the last page, which the next write would dirty again.
-		if _, err := f.SyncTo(f.size / tableBuffer * tableBuffer); err != nil {
+		fullSync, err := f.SyncTo(f.size / tableBuffer * tableBuffer)
+		if err != nil {
 			return done, err
+		}
+		if fullSync {
+			part = syncedBlockPart
 		}
 	}
 }

@@ -19,10 +19,11 @@ func (f recordingFS) Create(string, vfs.DiskWriteCategory) (vfs.File, error) { r
 // recordingFile keeps what it had received when it was last synced or closed.
 type recordingFile struct {
 	vfs.File
-	fault           error
-	writes, closes  int
-	started, most   int // the bytes whose writeback has started, and the most that one call has started
-	received, ended []byte
+	fault, syncFault error // of Write and of SyncTo
+	fullSync         bool
+	writes, closes   int
+	started, most    int // the bytes whose writeback has started, and the most that one call has started
+	received, ended  []byte
 }
 
 func (f *recordingFile) Write(p []byte) (int, error) {
@@ -43,7 +44,7 @@ func (f *recordingFile) SyncData() error { return f.Sync() }
 func (f *recordingFile) SyncTo(length int64) (bool, error) {
 	end := min(int(length), len(f.received))
 	f.started, f.most = end, max(f.most, end-f.started)
-	return false, f.Sync()
+	return f.fullSync, errors.Join(f.Sync(), f.syncFault)
 }
 
 func (f *recordingFile) Close() error {
@@ -88,25 +89,29 @@ func TestTablesAreWrittenInLargeParts(t *testing.T) {
 
 // A sync of the log waits behind all that has been passed to the disk.
 func TestLargeBlockGoesToTheDiskInParts(t *testing.T) {
-	disk := new(recordingFile)
-	table := newBufferedFile(disk)
 	want := make([]byte, 16<<20+1)
 	for i := range want {
 		want[i] = byte(i % 251)
 	}
-	for _, block := range [][]byte{want[:4000], nil, want[4000:]} {
-		if n, err := table.Write(block); n != len(block) || err != nil {
-			t.Fatalf("wrote %d of %d bytes: %v", n, len(block), err)
+	for fullSync, part := range map[bool]int{false: 512 << 10, true: 4 << 20} {
+		disk := &recordingFile{fullSync: fullSync}
+		table := newBufferedFile(disk)
+		for _, block := range [][]byte{want[:4000], nil, want[4000:]} {
+			if n, err := table.Write(block); n != len(block) || err != nil {
+				t.Fatalf("wrote %d of %d bytes: %v", n, len(block), err)
+			}
+		}
+		if _, err := table.SyncTo(int64(len(want))); err != nil {
+			t.Fatal(err)
+		}
+		if !bytes.Equal(disk.ended, want) || disk.most < part || disk.most > part+tableBuffer {
+			t.Errorf("the disk has %d of %d bytes, and got up to %d at once, want about %d", len(disk.ended), len(want), disk.most, part)
 		}
 	}
-	if _, err := table.SyncTo(int64(len(want))); err != nil {
-		t.Fatal(err)
-	}
-	if !bytes.Equal(disk.ended, want) || disk.most > 1<<20 {
-		t.Errorf("the disk has %d of %d bytes, and got up to %d at once", len(disk.ended), len(want), disk.most)
-	}
-	disk.fault = errors.New("the disk has failed")
-	if n, err := table.Write(want); n == len(want) || !errors.Is(err, disk.fault) {
-		t.Errorf("wrote %d bytes to a failed disk: %v", n, err)
+	fault := errors.New("the disk has failed")
+	for _, disk := range []*recordingFile{{fault: fault}, {syncFault: fault}} {
+		if n, err := newBufferedFile(disk).Write(want); n == len(want) || !errors.Is(err, fault) {
+			t.Errorf("wrote %d bytes to a failed disk: %v", n, err)
+		}
 	}
 }
