@@ -598,7 +598,7 @@ func TestBatchedGetsOfHugeValuesShareABudget(t *testing.T) {
 				answers <- nil
 				return
 			}
-			answers <- fmt.Errorf("get %d of the mixed batch: %d bytes (%w)", i, len(got.Value), err)
+			answers <- fmt.Errorf("get %d of the mixed batch: %d bytes (%v)", i, len(got.Value), err)
 		})
 		if err := errors.Join(<-answers, <-answers); err != nil {
 			r.t.Error(err)
@@ -607,5 +607,9 @@ func TestBatchedGetsOfHugeValuesShareABudget(t *testing.T) {
 			r.t.Errorf("%d values are being loaded, want 1 to %d", loading, budgetValues)
 		}
 		gets.Wait()
+		time.Sleep(time.Second)
+		if loads := store.reads.Load() - before; loads != int64(len(keys)) {
+			r.t.Errorf("%d values were loaded, want %d", loads, len(keys))
+		}
 	})
 }

@@ -79,7 +79,8 @@ func (b *nearBatch) repeatWithMemory(indexes []int, bytes int) {
 }
 
 // splitHuge moves the reads of values that may be huge to a new batch, so that the others do not wait with them. It
-// returns that batch, or nil, and the bytes to pass to runHuge.
+// returns that batch, or nil, and the bytes to pass to runHuge. An uncached small value with a huge neighbor moves too,
+// and then waits as its single get would.
 func (b *nearBatch) splitHuge() (huge *nearBatch, bytes int) {
 	var indexes []int
 	others := b.reads[:0]
