@@ -12,8 +12,15 @@ import (
 // postpones the splits until the overload ends, or until a leaf reaches the limits of [hashtree.Block.CanPostpone].
 // That helps only with an overload that ends, because a later split has more to read.
 
-// overloadPoll is how often a store that postpones splits asks whether the overload has ended.
-const overloadPoll = time.Second
+const (
+	// overloadPoll is how often a store that postpones splits asks whether the overload has ended.
+	overloadPoll = time.Second
+	// restRatio is how much longer than a postponed split the pause after it is. At full speed, those splits would take
+	// more CPU time than the clients, just when the postponed compactions are due too.
+	restRatio = 4
+	// fewLeaves is how many postponed splits need no pauses.
+	fewLeaves = 8
+)
 
 // SetOverloaded implements contract.DiskStore.
 func (p fullPebble) SetOverloaded(overloaded func() bool) { p.tree.overloaded.Store(&overloaded) }
@@ -39,6 +46,7 @@ func (t *treeState) postpones(leaf *hashtree.Block) bool {
 type splitBacklog struct {
 	leaves []hashtree.Site  // that were crowded at the latest search
 	next   <-chan time.Time // nil if no step is scheduled
+	rest   time.Duration    // the pause before the next leaf
 }
 
 // addOverflowed finds all crowded leaves if a request for a recount was dropped. Only a write repeats such a request,
@@ -54,7 +62,7 @@ func (s *splitBacklog) due(t *treeState) <-chan time.Time {
 	switch {
 	case s.next != nil:
 	case len(s.leaves) > 0:
-		s.next = time.After(0)
+		s.next = time.After(s.rest)
 	case t.postponing.Load():
 		s.next = time.After(overloadPoll)
 	}
@@ -64,16 +72,32 @@ func (s *splitBacklog) due(t *treeState) <-chan time.Time {
 // step splits one leaf, or checks whether the overload has ended. Splitting all leaves can take minutes, for which
 // salvages and checkpoints must not wait.
 func (s *splitBacklog) step(ctx context.Context, p *Pebble) error {
-	s.next = nil
-	if len(s.leaves) > 0 {
-		at := s.leaves[0]
-		s.leaves = s.leaves[1:]
-		return p.splitCrowded(ctx, at.Prefix)
+	s.next, s.rest = nil, 0
+	if len(s.leaves) == 0 {
+		s.addPostponed(&p.tree)
+		return nil
 	}
-	if !p.tree.isOverloaded() {
+	at, began := s.leaves[0], time.Now()
+	s.leaves = s.leaves[1:]
+	leaf, _ := p.tree.root.Leaf(hashtree.Site{}, at.Prefix)
+	canWait := p.tree.postponing.Load() && leaf.CanPostpone()
+	err := p.splitCrowded(ctx, at.Prefix)
+	if canWait {
+		s.rest = min(restRatio*time.Since(began), overloadPoll)
+	}
+	return err
+}
+
+// addPostponed finds all crowded leaves if the overload has ended. Writes request splits again only once few are left,
+// because their requests get no pauses.
+func (s *splitBacklog) addPostponed(t *treeState) {
+	if t.isOverloaded() {
+		return
+	}
+	s.leaves = t.root.CrowdedLeaves(hashtree.Site{}, nil)
+	if len(s.leaves) <= fewLeaves {
 		// A write changes its leaf before it reads this flag. It therefore either requests the split, or is seen below.
-		p.tree.postponing.Store(false)
-		s.leaves = p.tree.root.CrowdedLeaves(hashtree.Site{}, nil)
+		t.postponing.Store(false)
+		s.leaves = t.root.CrowdedLeaves(hashtree.Site{}, nil)
 	}
-	return nil
 }

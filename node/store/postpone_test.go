@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -70,6 +71,40 @@ func TestSplitsResumeAfterOverload(t *testing.T) {
 	wantTree(t, s, 33)
 	applySingly(t, s, 33, 600, 20<<10)
 	waitFor(t, func() bool { return s.Leaves() > 16 })
+}
+
+// After an overload, all leaves are crowded. Their splits get pauses, which the requests of writes must not bypass.
+func TestPostponedSplitsArePaced(t *testing.T) {
+	const size, first, records = 16 << 10, 129, 800 // the tree counts 32 KiB for each
+	opts, _ := meteredOptions()
+	s, overloaded := openPebble(t, "records", opts), true
+	s.Internal(contract.InModule{}).SetOverloaded(func() bool { return overloaded })
+	applySingly(t, s, 0, first, size)
+	noError(t, s.Recount())
+	applySingly(t, s, first, records, size)
+	noError(t, s.Recount())
+
+	overloaded = false
+	step := s.CatchUp()
+	noError(t, last(step())) // finds the leaves
+	applySingly(t, s, records, records+20, size)
+	noError(t, s.Recount())
+	if leaves := s.Leaves(); leaves != 16 {
+		t.Fatalf("after writes: got %d leaves, want still 16", leaves)
+	}
+	var rests time.Duration
+	for range 20 {
+		rest, err := step()
+		noError(t, err)
+		rests += rest
+	}
+	if leaves := s.Leaves(); leaves != 256 || rests == 0 {
+		t.Errorf("got %d leaves after pauses of %v, want 256 and some pauses", leaves, rests)
+	}
+	wantTree(t, s, records+20)
+	if s.Postponing() {
+		t.Error("writes still request no splits after the store has caught up")
+	}
 }
 
 // Writes do not keep waking the store's goroutine for a split that it has postponed.
