@@ -15,8 +15,8 @@ import (
 const (
 	// overloadPoll is how often a store that postpones splits asks whether the overload has ended.
 	overloadPoll = time.Second
-	// restRatio is how much longer than a postponed split the pause after it is. At full speed, those splits would take
-	// more CPU time than the clients, just when the postponed compactions are due too.
+	// restRatio is how much longer than a postponed split the pause after it is, up to overloadPoll. At full speed,
+	// those splits would take more CPU time than the clients, just when the postponed compactions are due too.
 	restRatio = 4
 	// fewLeaves is how many postponed splits need no pauses.
 	fewLeaves = 8
@@ -47,6 +47,7 @@ type splitBacklog struct {
 	leaves []hashtree.Site  // that were crowded at the latest search
 	next   <-chan time.Time // nil if no step is scheduled
 	rest   time.Duration    // the pause before the next leaf
+	stuck  bool             // no leaf has been split since the latest search for postponed splits
 }
 
 // addOverflowed finds all crowded leaves if a request for a recount was dropped. Only a write repeats such a request,
@@ -82,6 +83,7 @@ func (s *splitBacklog) step(ctx context.Context, p *Pebble) error {
 	leaf, _ := p.tree.root.Leaf(hashtree.Site{}, at.Prefix)
 	canWait := p.tree.postponing.Load() && leaf.CanPostpone()
 	err := p.splitCrowded(ctx, at.Prefix)
+	s.stuck = s.stuck && leaf.IsLeaf()
 	if canWait {
 		s.rest = min(restRatio*time.Since(began), overloadPoll)
 	}
@@ -89,13 +91,16 @@ func (s *splitBacklog) step(ctx context.Context, p *Pebble) error {
 }
 
 // addPostponed finds all crowded leaves if the overload has ended. Writes request splits again only once few are left,
-// because their requests get no pauses.
+// because their requests get no pauses. Leaves with corrupt data cannot be split, and must not be read again forever.
 func (s *splitBacklog) addPostponed(t *treeState) {
 	if t.isOverloaded() {
+		s.stuck = false
 		return
 	}
 	s.leaves = t.root.CrowdedLeaves(hashtree.Site{}, nil)
-	if len(s.leaves) <= fewLeaves {
+	ends := len(s.leaves) <= fewLeaves || s.stuck
+	s.stuck = !ends
+	if ends {
 		// A write changes its leaf before it reads this flag. It therefore either requests the split, or is seen below.
 		t.postponing.Store(false)
 		s.leaves = t.root.CrowdedLeaves(hashtree.Site{}, nil)

@@ -73,37 +73,62 @@ func TestSplitsResumeAfterOverload(t *testing.T) {
 	waitFor(t, func() bool { return s.Leaves() > 16 })
 }
 
+// crowdedRecords of crowdedSize make 16 leaves crowded, but keep their splits postponable.
+const crowdedRecords, crowdedSize = 800, 16 << 10
+
+// afterOverload returns a Manual store that has postponed the splits of its 16 leaves. Each will take at least splitTime.
+func afterOverload(t *testing.T, splitTime time.Duration) *store.Pebble {
+	t.Helper()
+	const first = 129 // too many for one leaf, because the tree counts 32 KiB for each
+	opts, _ := meteredOptions()
+	s := openPebble(t, "records", opts)
+	s.Internal(contract.InModule{}).SetOverloaded(func() bool { return true })
+	applySingly(t, s, 0, first, crowdedSize)
+	noError(t, s.Recount())
+	applySingly(t, s, first, crowdedRecords, crowdedSize)
+	noError(t, s.Recount())
+	s.Internal(contract.InModule{}).SetOverloaded(func() bool { time.Sleep(splitTime); return false })
+	return s
+}
+
 // After an overload, all leaves are crowded. Their splits get pauses, which the requests of writes must not bypass.
 func TestPostponedSplitsArePaced(t *testing.T) {
-	const size, first, records = 16 << 10, 129, 800 // the tree counts 32 KiB for each
-	opts, _ := meteredOptions()
-	s, overloaded := openPebble(t, "records", opts), true
-	s.Internal(contract.InModule{}).SetOverloaded(func() bool { return overloaded })
-	applySingly(t, s, 0, first, size)
-	noError(t, s.Recount())
-	applySingly(t, s, first, records, size)
-	noError(t, s.Recount())
-
-	overloaded = false
+	t.Parallel()
+	const splitTime = time.Millisecond
+	s := afterOverload(t, splitTime)
 	step := s.CatchUp()
 	noError(t, last(step())) // finds the leaves
-	applySingly(t, s, records, records+20, size)
+	applySingly(t, s, crowdedRecords, crowdedRecords+20, crowdedSize)
 	noError(t, s.Recount())
 	if leaves := s.Leaves(); leaves != 16 {
 		t.Fatalf("after writes: got %d leaves, want still 16", leaves)
 	}
-	var rests time.Duration
-	for range 20 {
-		rest, err := step()
-		noError(t, err)
-		rests += rest
+	for range 15 {
+		paused, err := step()
+		if err != nil || paused < 4*splitTime {
+			t.Errorf("a split was followed by a pause of %v (%v)", paused, err)
+		}
 	}
-	if leaves := s.Leaves(); leaves != 256 || rests == 0 {
-		t.Errorf("got %d leaves after pauses of %v, want 256 and some pauses", leaves, rests)
+	noError(t, last(step()), last(step())) // the last leaf, and a search that finds none
+	if leaves := s.Leaves(); leaves != 256 || s.Postponing() {
+		t.Errorf("got %d leaves, want 256; splits are still postponed: %v", leaves, s.Postponing())
 	}
-	wantTree(t, s, records+20)
-	if s.Postponing() {
-		t.Error("writes still request no splits after the store has caught up")
+	wantTree(t, s, crowdedRecords+20)
+}
+
+// Leaves with corrupt data stay crowded until they are repaired.
+func TestCatchingUpEndsDespiteCorruptLeaves(t *testing.T) {
+	t.Parallel()
+	s := afterOverload(t, 0)
+	for i := range crowdedRecords / 10 {
+		noError(t, s.SetRaw(store.DiskKey(fmt.Append(nil, "key-", i)), []byte("spoilt")))
+	}
+	step := s.CatchUp()
+	for steps := 0; s.Postponing(); steps++ {
+		if steps > 2*(16+1) {
+			t.Fatal("the store keeps reading its corrupt leaves")
+		}
+		noError(t, last(step()))
 	}
 }
 
