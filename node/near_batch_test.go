@@ -198,6 +198,35 @@ func TestWrongEstimatesDoNotFillTheQueue(t *testing.T) {
 	})
 }
 
+// Reading a huge value only to drop it takes as long as serving it. Estimates above hugeValue therefore count even in a
+// long queue, and what they reserve beyond the real size must not hold up other reads.
+func TestHugeValuesAreRarelyReadInVain(t *testing.T) {
+	const gets, perRound, absent = 320, 32, 1000
+	inBigValueRing(t, func(r *bigValueRing) {
+		keys, replica, store := r.fill(r.procs[0], perRound, 1), r.procs[1], r.stores[1]
+		time.Sleep(10 * time.Second)
+		r.hearAll()
+		store.estimates.Store(true)
+		store.neighbor.Store(4 * bigValueBytes)
+		keys = slices.Repeat(keys, gets/perRound)
+		for i := range absent {
+			keys = append(keys, fmt.Append(nil, "absent", i))
+		}
+		before, began := store.reads.Load(), time.Now()
+		for i, a := range replica.DoBatch(r.t.Context(), getAll(keys)) {
+			if a.Err != nil || a.Result.Found != (i < gets) {
+				r.t.Fatalf("get %d: found: %v (%v)", i, a.Result.Found, a.Err)
+			}
+		}
+		if reads := store.reads.Load() - before; reads > gets+gets/8 {
+			r.t.Errorf("%d gets have read %d values", gets, reads)
+		}
+		if took, want := time.Since(began), (gets/perRound+2)*delay; took > want {
+			r.t.Errorf("the gets took %v, want at most %v", took, want)
+		}
+	})
+}
+
 // Single gets wait for that memory at a replica, because their values would block the stream to the owner.
 func TestLargeNearReadsAreNotForwarded(t *testing.T) {
 	inCluster(t, 13, quiet(), func(c *cluster) {

@@ -17,6 +17,8 @@ const (
 	maxRepeatedBytes = maxLargeReads / 8
 	// maxShortWait is how many waiting bytes a server reads in about eight round trips.
 	maxShortWait = 8 * maxLargeReads
+	// hugeTrust is how many reads may wait because of an estimate above hugeValue, for each such value that was found.
+	hugeTrust = 8
 )
 
 // droppedRead is a near read that has dropped its local value, or has not read it.
@@ -27,15 +29,24 @@ type droppedRead struct {
 
 // expectDrop returns the store's estimate of a value that would probably be read only to be dropped, and otherwise 0.
 //
-// The estimate may describe a neighboring key. A small value must not wait long for that reason, or reserve much, and a
-// pooled budget must be charged with real sizes. Such values are therefore read anyway.
+// The estimate may describe a neighboring key. A small value must not wait long for that reason, and a pooled budget
+// must be charged with real sizes. Such values are therefore read anyway. An estimate above hugeValue is trusted more,
+// because a store soon separates such a record from its neighbors, and because reading it in vain takes milliseconds.
 func (b *nearBatch) expectDrop(r *nearRead) (bytes int) {
-	op, waiting := &b.ops[r.index], b.server.largeReads.waitingBytes.Load()
-	if waiting == 0 || waiting > maxShortWait || b.repeated || op.Budget != 0 {
+	op, reads := &b.ops[r.index], &b.server.largeReads
+	waiting := reads.waitingBytes.Load()
+	if waiting == 0 && !b.dropping || b.repeated || op.Budget != 0 {
 		return 0
 	}
 	bytes, _ = b.server.sizeBound(r.place, op.Key)
-	if bytes <= largeValue || bytes > hugeValue || !b.server.largeReads.spendCredit(bytes) {
+	credit := bytes
+	switch {
+	case bytes > hugeValue:
+		credit = bytes / hugeTrust
+	case bytes <= largeValue || waiting == 0 || waiting > maxShortWait:
+		return 0
+	}
+	if !reads.spendCredit(credit) {
 		return 0
 	}
 	return bytes

@@ -21,6 +21,7 @@ type nearBatch struct {
 	sampled  env.Stamp           // see Env.Sample
 	budget   readBudget          // for the values in the local store
 	repeated bool                // the reads have waited for memory once; see postpone
+	dropping bool                // an earlier read of the batch will wait for memory
 
 	// mu guards the fields below once the first RPC has been sent. A decided read no longer changes.
 	mu        sync.Mutex
