@@ -198,33 +198,39 @@ func TestWrongEstimatesDoNotFillTheQueue(t *testing.T) {
 	})
 }
 
-// Reading a huge value only to drop it takes as long as serving it. Estimates above hugeValue therefore count even in a
-// long queue, and what they reserve beyond the real size must not hold up other reads.
+// Reading a huge value only to drop it takes as long as serving it. Estimates above 1 MiB therefore count even in a
+// long queue. Whether they are right or too high, as many reads must share a round trip as without them.
 func TestHugeValuesAreRarelyReadInVain(t *testing.T) {
-	const gets, perRound, absent = 320, 32, 1000
-	inBigValueRing(t, func(r *bigValueRing) {
-		keys, replica, store := r.fill(r.procs[0], perRound, 1), r.procs[1], r.stores[1]
-		time.Sleep(10 * time.Second)
-		r.hearAll()
-		store.estimates.Store(true)
-		store.neighbor.Store(4 * bigValueBytes)
-		keys = slices.Repeat(keys, gets/perRound)
-		for i := range absent {
-			keys = append(keys, fmt.Append(nil, "absent", i))
-		}
-		before, began := store.reads.Load(), time.Now()
-		for i, a := range replica.DoBatch(r.t.Context(), getAll(keys)) {
-			if a.Err != nil || a.Result.Found != (i < gets) {
-				r.t.Fatalf("get %d: found: %v (%v)", i, a.Result.Found, a.Err)
+	const limit, gets = 16 << 20, 64
+	for _, c := range []struct{ size, estimate int }{{4 << 20, 8 << 20}, {3 << 20, 4 << 20}, {2 << 20, 8 << 20}} {
+		inBigValueRing(t, func(r *bigValueRing) {
+			key, replica, store := r.fill(r.procs[0], 1, 1)[0], r.procs[1], r.stores[1]
+			for _, s := range r.stores { // directly, because the value exceeds the default limit
+				record, _, _ := s.Store.GetAt(ring.BySlot.Of(key), key)
+				record.Value, record.Version.Time = make([]byte, c.size), record.Version.Time+1
+				if _, err := s.Apply([]node.Record{record}); err != nil {
+					r.t.Fatal(err)
+				}
 			}
-		}
-		if reads := store.reads.Load() - before; reads > gets+gets/8 {
-			r.t.Errorf("%d gets have read %d values", gets, reads)
-		}
-		if took, want := time.Since(began), (gets/perRound+2)*delay; took > want {
-			r.t.Errorf("the gets took %v, want at most %v", took, want)
-		}
-	})
+			time.Sleep(10 * time.Second)
+			r.hearAll()
+			store.estimates.Store(true)
+			store.cold.Store(true)
+			store.estimate.Store(int64(c.estimate))
+			before, began := store.reads.Load(), time.Now()
+			for _, a := range replica.DoBatch(r.t.Context(), getAll(slices.Repeat([][]byte{key}, gets))) {
+				if a.Err != nil || len(a.Result.Value) != c.size || !a.Result.Owner.IsZero() {
+					r.t.Fatalf("%v: got %d bytes from the owner %v (%v), want a near read", c, len(a.Result.Value), a.Result.Owner, a.Err)
+				}
+			}
+			if reads := store.reads.Load() - before; reads > gets+gets/8 {
+				r.t.Errorf("%v: %d gets have read %d values", c, gets, reads)
+			}
+			if took, want := time.Since(began), time.Duration(gets/(limit/c.size)+1)*delay; took > want {
+				r.t.Errorf("%v: the gets took %v, want at most %v", c, took, want)
+			}
+		})
+	}
 }
 
 // Single gets wait for that memory at a replica, because their values would block the stream to the owner.

@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -39,6 +40,7 @@ type copyingStore struct {
 	estimates atomic.Bool  // the store implements readahead.Store
 	cold      atomic.Bool  // Prefetch reports that reads wait for the disk
 	neighbor  atomic.Int64 // the least size that it estimates
+	estimate  atomic.Int64 // replaces all estimates, unless it is 0
 
 	mu     sync.Mutex
 	copies []weak.Pointer[byte]
@@ -83,7 +85,7 @@ func (s *copyingStore) Load([]node.Cursor, readahead.Part) {}
 
 func (s *copyingStore) SizeBound(k node.Cursor) int {
 	r, _, _ := s.Store.GetAt(k.Place, k.Key)
-	return max(2*len(r.Value), int(s.neighbor.Load()))
+	return cmp.Or(int(s.estimate.Load()), max(2*len(r.Value), int(s.neighbor.Load())))
 }
 
 // held returns the number of copies to which the server still refers.

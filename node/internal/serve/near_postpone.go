@@ -17,7 +17,7 @@ const (
 	maxRepeatedBytes = maxLargeReads / 8
 	// maxShortWait is how many waiting bytes a server reads in about eight round trips.
 	maxShortWait = 8 * maxLargeReads
-	// hugeTrust is how many reads may wait because of an estimate above hugeValue, for each such value that was found.
+	// hugeTrust divides the credit that an estimate above hugeValue costs; see spendCredit.
 	hugeTrust = 8
 )
 
@@ -31,7 +31,9 @@ type droppedRead struct {
 //
 // The estimate may describe a neighboring key. A small value must not wait long for that reason, and a pooled budget
 // must be charged with real sizes. Such values are therefore read anyway. An estimate above hugeValue is trusted more,
-// because a store soon separates such a record from its neighbors, and because reading it in vain takes milliseconds.
+// because reading such a value in vain takes milliseconds, and a store soon separates it from its neighbors. The get of
+// an uncached absent key near it can then wait for the whole queue. Only half of such an estimate is returned, which is
+// the least that the value can have. All of it would leave room for as few as half of the reads.
 func (b *nearBatch) expectDrop(r *nearRead) (bytes int) {
 	op, reads := &b.ops[r.index], &b.server.largeReads
 	waiting := reads.waitingBytes.Load()
@@ -42,7 +44,7 @@ func (b *nearBatch) expectDrop(r *nearRead) (bytes int) {
 	credit := bytes
 	switch {
 	case bytes > hugeValue:
-		credit = bytes / hugeTrust
+		credit, bytes = bytes/hugeTrust, bytes/2
 	case bytes <= largeValue || waiting == 0 || waiting > maxShortWait:
 		return 0
 	}
@@ -65,8 +67,8 @@ func (b *nearBatch) postpone(reads []droppedRead) {
 	}
 }
 
-// repeatWithMemory runs reads again once the given bytes are reserved for them. If a value has outgrown its reservation
-// by then and still does not fit, its read goes to the owner.
+// repeatWithMemory runs reads again once the given bytes are reserved for them. Their values may take twice as much. A
+// read whose value exceeds that, and does not fit otherwise, goes to the owner.
 func (b *nearBatch) repeatWithMemory(indexes []int, bytes int) {
 	s := b.server
 	repeat := func() {
@@ -79,7 +81,7 @@ func (b *nearBatch) repeatWithMemory(indexes []int, bytes int) {
 		}
 		again := s.newNearBatch(b.ctx, b.ops, indexes, b.answer)
 		again.fallBack, again.repeated = b.fallBack, true
-		again.heldBytes, again.unused = bytes, bytes
+		again.heldBytes, again.unused, again.overdraft = bytes, bytes, bytes
 		again.budget = math.MaxInt64 // the first batch has charged these values to the pooled budget
 		again.run()
 	}

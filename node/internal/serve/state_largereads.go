@@ -10,6 +10,7 @@ const (
 	largeValue = 8 << 10
 	// maxLargeReads bounds the bytes of large values that reads hold while they wait for their quorum or for the rest
 	// of their batch. The size of a value is only known once it has been read, so callers cannot enforce this bound.
+	// Reads that have waited for an estimated size can double it; see repeatWithMemory.
 	maxLargeReads = 16 << 20
 )
 
@@ -52,6 +53,13 @@ func (l *largeReads) tryHold(bytes int) bool {
 		l.bytes += bytes
 	}
 	return ok
+}
+
+// overdraw reserves bytes even if they do not fit.
+func (l *largeReads) overdraw(bytes int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.bytes += bytes
 }
 
 // earnCredit records that a near read has found a large value. A correct estimate is at most twice its size.

@@ -31,6 +31,7 @@ type nearBatch struct {
 	closed    bool
 	heldBytes int // bytes that the batch's values take up in Server.largeReads
 	unused    int // the part of heldBytes that was reserved before the batch began, and that no value uses yet
+	overdraft int // how much its values may take beyond that reservation, even if the limit has been reached
 }
 
 // count records a peer's response, and returns the reads that it decides. The result reuses the memory of c.reads.
