@@ -3,8 +3,10 @@ package diskfs
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
 	"sync"
 	"testing"
@@ -38,6 +40,39 @@ func TestReadersOfTablesDoNotWaitForStuckOnes(t *testing.T) {
 		// A read waits for its turn for at most maxTurn (10 ms), and then for the disk for at most 1 ms.
 		if took := readConcurrently(t, disk, 2); took > 20*time.Millisecond {
 			t.Errorf("98 reads took %v beside two of a minute", took)
+		}
+	})
+}
+
+// Where every read looks like a miss of the page cache, a compaction does not wait for a turn, but a lookup does.
+func TestSequentialReadsOnTmpfsTakeNoTurns(t *testing.T) {
+	fd, err := unix.MemfdCreate("table", 0) // a file of tmpfs that needs no mount
+	if err != nil {
+		t.Skip(err)
+	}
+	defer unix.Close(fd)
+	path := filepath.Join(t.TempDir(), "1.sst")
+	if err := os.Symlink(fmt.Sprint("/proc/self/fd/", fd), path); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := unix.Write(fd, []byte("block")); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := unix.Preadv2(fd, [][]byte{{0}}, 0, unix.RWF_NOWAIT); err == nil {
+		t.Skip("this kernel reports whether a read of tmpfs would block")
+	}
+	raced.Bubble(t, func(t *testing.T) {
+		noTurns := NewDiskFS(vfs.Default, 0, func() {})
+		for option, want := range map[vfs.OpenOption]time.Duration{vfs.SequentialReadsOption: 0, vfs.RandomReadsOption: maxTurn} {
+			file, err := noTurns.Open(path, option)
+			if err != nil {
+				t.Fatal(err)
+			}
+			got, start := make([]byte, 5), time.Now()
+			_, err = file.ReadAt(got, 0)
+			if err = errors.Join(err, file.Close()); err != nil || string(got) != "block" || time.Since(start) != want {
+				t.Errorf("%T: read %q in %v, %v; want a wait of %v", option, got, time.Since(start), err, want)
+			}
 		}
 	})
 }
