@@ -58,8 +58,8 @@ func TestSequentialReadsOnTmpfsTakeNoTurns(t *testing.T) {
 	if _, err := unix.Write(fd, []byte("block")); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := unix.Preadv2(fd, [][]byte{{0}}, 0, unix.RWF_NOWAIT); err == nil {
-		t.Skip("this kernel reports whether a read of tmpfs would block")
+	if _, err := unix.Preadv2(fd, [][]byte{{0}}, 0, unix.RWF_NOWAIT); !errors.Is(err, errors.ErrUnsupported) {
+		t.Skipf("this kernel does not reject RWF_NOWAIT on tmpfs: %v", err)
 	}
 	raced.Bubble(t, func(t *testing.T) {
 		noTurns := NewDiskFS(vfs.Default, 0, func() {})
@@ -78,11 +78,11 @@ func TestSequentialReadsOnTmpfsTakeNoTurns(t *testing.T) {
 }
 
 // readConcurrently reads 100 parts of a table concurrently, and returns the time until all reads that are not stuck
-// have completed.
+// have completed. It opens the table as a scan does, which must not exempt the reads from their turns.
 func readConcurrently(t *testing.T, disk *slowdisk.FS, turns int) time.Duration {
 	t.Helper()
 	writeTable(t, disk.FS, "1.sst", make([]byte, 100))
-	file, err := NewDiskFS(disk, turns, func() {}).Open("1.sst")
+	file, err := NewDiskFS(disk, turns, func() {}).Open("1.sst", vfs.SequentialReadsOption)
 	if err != nil {
 		t.Fatal(err)
 	}
