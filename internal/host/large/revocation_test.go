@@ -1,11 +1,16 @@
 package large
 
 import (
+	"context"
 	"fmt"
 	"sync"
 	"testing"
 	"time"
 
+	"google.golang.org/grpc/metadata"
+
+	"github.com/chordkv/chord/internal/base/pace"
+	"github.com/chordkv/chord/internal/contract/lateness"
 	"github.com/chordkv/chord/internal/host"
 	"github.com/chordkv/chord/internal/testutil/memnet"
 	"github.com/chordkv/chord/internal/testutil/testtier"
@@ -56,7 +61,61 @@ func TestRevocationOverLongLinks(t *testing.T) {
 	})
 }
 
-// revoke connects a client to each server, revokes its token at one server, and then cuts off another.
+// Under severe overload, next hops respond late. Once the copies have become overdue, the servers must not keep reading
+// the list from its replicas. Revocations are in time again as soon as the responses are.
+func TestRevocationUnderOverload(t *testing.T) {
+	testtier.FullOnly(t)
+	memnet.Bubble(t, func(t *testing.T) {
+		c := found(t, 16, func() host.Config {
+			cfg := host.DefaultConfig()
+			cfg.VNodes, cfg.Successors, cfg.Gossip = 1, 3, host.Off
+			return cfg
+		})
+		setDelay := func(d time.Duration) {
+			for _, s := range c.servers {
+				s.host.SetDownlink(memnet.Link{Delay: d})
+			}
+		}
+		defer c.warnOfLateness()()
+		time.Sleep(10 * time.Second)
+		setDelay(time.Second) // in two steps, so that the warnings do not lapse
+		time.Sleep(4 * time.Second)
+		setDelay(2 * time.Second)
+		time.Sleep(30 * time.Second)
+		setDelay(250 * time.Millisecond)
+		time.Sleep(2 * time.Minute) // the elections that the delay has caused end
+		late := c.measure(30*time.Second, nil, func() {})
+		t.Log(late)
+		// If every server read the list, each would do so at least every 5 seconds.
+		atMost(t, "reads of the list", late.methods["KVService/batched"], float64(len(c.servers))*late.seconds/5)
+		setDelay(delay)
+		time.Sleep(20 * time.Second)
+		c.revoke("client", 0, -1)
+	})
+}
+
+// warnOfLateness makes four servers tell all other servers that they run very late, until stop is called.
+func (c *cluster) warnOfLateness() (stop func()) {
+	ctx, cancel := context.WithCancel(c.t.Context())
+	warning := metadata.AppendToOutgoingContext(ctx, "chord-late", lateness.MaxGrace.String())
+	var warners sync.WaitGroup
+	for _, late := range c.servers[:4] { // each of these must hear three others too
+		for _, s := range c.servers {
+			if s == late {
+				continue
+			}
+			warners.Go(func() {
+				for range pace.Every(ctx, 2*time.Second) { // the next round replaces a call that fails
+					warners.Go(func() { _, _ = s.joined().Peers().Hello(ctx, late.cfg.Listen) }) // it only hears peers that it calls
+					warners.Go(func() { _, _ = late.joined().Peers().Hello(warning, s.cfg.Listen) })
+				}
+			})
+		}
+	}
+	return func() { cancel(); warners.Wait() }
+}
+
+// revoke connects a client to each server, revokes its token at one server, and then cuts off another, unless hung is -1.
 func (c *cluster) revoke(name string, at, hung int) {
 	token := c.token(access.Grant{Role: access.Client, Name: name, All: access.ReadAll})
 	var clients []*redisConn
@@ -78,8 +137,10 @@ func (c *cluster) revoke(name string, at, hung int) {
 	if _, err := chordv1.NewAccessServiceClient(conn).Revoke(c.t.Context(), request); err != nil {
 		c.t.Fatal(err)
 	}
-	c.servers[hung].host.SetUplink(memnet.Link{Down: true})
-	defer c.servers[hung].host.SetUplink(memnet.Link{})
+	if hung >= 0 {
+		c.servers[hung].host.SetUplink(memnet.Link{Down: true})
+		defer c.servers[hung].host.SetUplink(memnet.Link{})
+	}
 	var waiting sync.WaitGroup
 	for _, r := range clients {
 		waiting.Go(func() {

@@ -7,11 +7,13 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/contract/lateness"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/access"
 	"github.com/chordkv/chord/rpc/internal/client"
+	"github.com/chordkv/chord/rpc/internal/self"
 )
 
 // revokedKey is the key under which the ring stores the revocation list, as JSON. The list has one entry per name, so
@@ -22,6 +24,10 @@ const revokedKey = access.Reserved + "revoked"
 // servers. Only the servers that have the owner in a successor list read the key. Each other server asks the next hop of
 // a lookup for its copy. Every hop is closer to the key, so the servers form a tree of depth O(log N). A copy carries
 // its age, so ages do not add up along the way. A server whose next hop fails, or runs an older build, reads the key.
+//
+// Under severe overload, most next hops respond late. If all their callers kept reading the key, its replicas would stay
+// too overloaded to serve any of them. A server whose copy is overdue, or that has none yet, therefore gives its next hop
+// more time until the overload ends. Any other server keeps its schedule, because it can still meet the 10 seconds.
 
 const (
 	// revokeWithin is the time in which a revocation must take effect.
@@ -34,11 +40,13 @@ const (
 	nextHopTrips, readTrips = 4, 22
 	// maxRoundTrip limits the round trip with which a server plans, so that its copy gets older than sharedCopyAge.
 	maxRoundTrip = 260 * time.Millisecond
+	// While a server is patient, it refreshes its copy at the age patientPoll, and waits patientWait for the next hop.
+	patientPoll, patientWait = 5 * time.Second, 5 * time.Second
 	// deniedHopPause spares the audit log of a next hop that runs an older build, and so denies the request.
 	deniedHopPause = 10 * time.Minute
 	// firstRevocationPoll is the interval until the first read succeeds. It is short, because tokens may have been
-	// revoked while the server was down.
-	firstRevocationPoll = 100 * time.Millisecond
+	// revoked while the server was down. A patient server uses patientFirstPoll.
+	firstRevocationPoll, patientFirstPoll = 100 * time.Millisecond, time.Second
 	// maxRevokeTries limits the retries when concurrent revocations conflict.
 	maxRevokeTries = 10
 )
@@ -57,6 +65,8 @@ func (s *Server) syncRevocations() {
 		recent, err := s.recentRevocations(s.running)
 		if err == nil {
 			pause, _ = s.revocationSchedule()
+		} else if s.patient.Load() {
+			pause = max(pause, patientFirstPoll)
 		}
 		if !recent.at.IsZero() {
 			since = recent.at
@@ -71,6 +81,9 @@ func (s *Server) syncRevocations() {
 // revocationSchedule returns the age at which the server refreshes its copy, and the age up to which it waits for the
 // next hop.
 func (s *Server) revocationSchedule() (poll, nextHopUntil time.Duration) {
+	if s.patient.Load() {
+		return patientPoll, patientPoll + patientWait
+	}
 	var roundTrip time.Duration
 	if s.links != nil {
 		roundTrip = min(s.links.LongestRoundTrip(), maxRoundTrip)
@@ -90,9 +103,11 @@ func (s *Server) recentRevocations(ctx context.Context) (revocationCopy, error) 
 	}
 	defer s.refreshing.Release(1)
 	now := time.Now()
-	if node.Elapsed(s.revoked.at, now) < sharedCopyAge {
+	age := node.Elapsed(s.revoked.at, now)
+	if age < sharedCopyAge {
 		return s.revoked, nil
 	}
+	s.patient.Store((s.patient.Load() || age >= revokeWithin) && lateness.Severe(self.LatenessOf(s.local)))
 	var fresh revocationCopy
 	online := s.online(p)
 	if online {
@@ -122,6 +137,9 @@ func (s *Server) online(p *process) bool {
 func (s *Server) askNextHop(ctx context.Context, p *process) revocationCopy {
 	_, nextHopUntil := s.revocationSchedule()
 	left := nextHopUntil - node.Elapsed(s.revoked.at, time.Now())
+	if s.patient.Load() {
+		left = patientWait
+	}
 	if s.links == nil || left <= 0 || time.Since(s.hopDenied) < deniedHopPause {
 		return revocationCopy{}
 	}
