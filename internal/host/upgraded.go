@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/base/pace"
+	"github.com/chordkv/chord/internal/contract"
+	"github.com/chordkv/chord/internal/contract/lateness"
 	"github.com/chordkv/chord/internal/dataformat"
 	"github.com/chordkv/chord/internal/dataformat/keyspace"
 	"github.com/chordkv/chord/internal/dataformat/redo"
@@ -100,6 +102,10 @@ func (r *upgradeRing) Surveys() bool {
 		view, err := r.p.core.Neighbors(n.ID)
 		return err == nil && view.Arc().Contains(ring.ID{})
 	})
+}
+
+func (r *upgradeRing) Backoff() time.Duration {
+	return lateness.SevereGrace(r.p.local.Internal(contract.InModule{}).Lateness())
 }
 
 func (r *upgradeRing) Changed(state upgrade.State) {

@@ -40,6 +40,15 @@ type Signal interface {
 // is no reason for that, because it can last for as long as a ring is busy.
 func Severe(s Signal) bool { return s.Widespread() && s.Grace(AnyPeer) >= MaxGrace/4 }
 
+// SevereGrace returns the grace while lateness is Severe, and otherwise 0. Retry loops add it to their pauses, because
+// their attempts would fail and keep the ring overloaded.
+func SevereGrace(s Signal) time.Duration {
+	if !Severe(s) {
+		return 0
+	}
+	return s.Grace(AnyPeer)
+}
+
 // Unmeasured is the Signal of simulated servers, and of servers that an application assembles itself.
 type Unmeasured struct{}
 

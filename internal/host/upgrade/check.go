@@ -33,7 +33,7 @@ func (t *Tracker) Run(ctx context.Context) {
 		t.Check(ctx)
 		var next <-chan time.Time
 		if t.unfinished() {
-			next = time.After(checkInterval)
+			next = time.After(checkInterval + t.ring.Backoff())
 		}
 		pace.Pause(ctx, minCheckInterval, nil)
 		select {

@@ -25,6 +25,8 @@ type Ring interface {
 	Surveys() bool
 	// Members returns the addresses of all other servers, including replicas that are down. It is expensive.
 	Members(ctx context.Context) ([]string, error)
+	// Backoff returns how much longer the Tracker should wait between checks, because the ring is overloaded.
+	Backoff() time.Duration
 	// Changed is called when the State has changed. It should save the State for the next run.
 	Changed(State)
 	// Stepped durably saves a step of the switch between data formats, before the Tracker acts on it.

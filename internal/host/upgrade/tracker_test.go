@@ -26,6 +26,8 @@ type fakeRing struct {
 	oversized  string // why the store cannot return to format 8
 	handshakes int
 	surveys    int
+
+	backoff time.Duration
 }
 
 func server(id byte, programs bool) *node.Hello {
@@ -56,6 +58,8 @@ func (r *fakeRing) Known() []string {
 }
 
 func (r *fakeRing) Surveys() bool { return !r.large }
+
+func (r *fakeRing) Backoff() time.Duration { return r.backoff }
 
 func (r *fakeRing) Members(context.Context) ([]string, error) {
 	r.mu.Lock()
@@ -158,6 +162,21 @@ func TestNewRing(t *testing.T) {
 		stop()
 		tracker, _ = r.start(t)
 		after(t, 0, tracker, true)
+	})
+}
+
+// A founder that waits for the survey polls less often under overload, but still checks a new server at once.
+func TestTrackerBacksOff(t *testing.T) {
+	withRing(t, server(2, true), func(t *testing.T, r *fakeRing) {
+		r.large, r.backoff = true, 9*time.Second
+		tracker, _ := r.start(t)
+		after(t, time.Second, tracker, false)
+		if handshakes, _ := r.cost(time.Minute); handshakes != 6 {
+			t.Errorf("got %d handshakes in a minute, want 6", handshakes)
+		}
+		r.set("c", server(3, false))
+		tracker.Hint("c")
+		after(t, 0, tracker, false, "c")
 	})
 }
 

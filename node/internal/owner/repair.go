@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/contract/lateness"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/internal/overlay"
 	"github.com/chordkv/chord/node/internal/reconcile"
@@ -68,7 +69,7 @@ func (n *Node) repairNow(ctx context.Context) {
 		err = cmp.Or(err, error(ErrElecting))
 	}
 	if err != nil {
-		n.repairAfter(2 * n.owner.Config.SettleDelay)
+		n.repairAfter(2*n.owner.Config.SettleDelay + lateness.SevereGrace(n.owner.Lateness))
 		return
 	}
 	next := n.owner.Config.RepairInterval
