@@ -19,16 +19,19 @@ import (
 	"github.com/chordkv/chord/rpc/access"
 )
 
+// multiHopConfig makes even a small ring need several hops to reach the list's owner.
+func multiHopConfig() host.Config {
+	cfg := host.DefaultConfig()
+	cfg.VNodes, cfg.Successors, cfg.Gossip = 1, 3, host.Off
+	return cfg
+}
+
 // A revocation takes effect on all servers within 10 seconds, although most get the list from another server. That also
 // holds while one of those hangs.
 func TestRevocationReachesAllServers(t *testing.T) {
 	testtier.FullOnly(t)
 	memnet.Bubble(t, func(t *testing.T) {
-		c := found(t, 24, func() host.Config {
-			cfg := host.DefaultConfig()
-			cfg.VNodes, cfg.Successors, cfg.Gossip = 1, 3, host.Off
-			return cfg
-		})
+		c := found(t, 24, multiHopConfig)
 		idle := c.measure(20*time.Second, nil, func() {})
 		if idle.methods["RevocationService/Revocations"] < float64(len(c.servers))/2 {
 			t.Errorf("the servers read the list themselves: %v", idle)
@@ -45,11 +48,7 @@ func TestRevocationReachesAllServers(t *testing.T) {
 func TestRevocationOverLongLinks(t *testing.T) {
 	testtier.FullOnly(t)
 	memnet.Bubble(t, func(t *testing.T) {
-		c := found(t, 16, func() host.Config {
-			cfg := host.DefaultConfig()
-			cfg.VNodes, cfg.Successors, cfg.Gossip = 1, 3, host.Off
-			return cfg
-		})
+		c := found(t, 16, multiHopConfig)
 		for _, s := range c.servers {
 			s.host.SetDownlink(memnet.Link{Delay: 125 * time.Millisecond})
 		}
@@ -66,11 +65,7 @@ func TestRevocationOverLongLinks(t *testing.T) {
 func TestRevocationUnderOverload(t *testing.T) {
 	testtier.FullOnly(t)
 	memnet.Bubble(t, func(t *testing.T) {
-		c := found(t, 16, func() host.Config {
-			cfg := host.DefaultConfig()
-			cfg.VNodes, cfg.Successors, cfg.Gossip = 1, 3, host.Off
-			return cfg
-		})
+		c := found(t, 16, multiHopConfig)
 		setDelay := func(d time.Duration) {
 			for _, s := range c.servers {
 				s.host.SetDownlink(memnet.Link{Delay: d})
